@@ -107,7 +107,7 @@ fuzz: clang ## Run each fuzzer for FUZZ_SECONDS
 	tests/fuzz/run $(BUILD)/clang $(FUZZ_SECONDS)
 
 lint: clang ## Check the formatting and run the linters
-	tests/format || [ $$? = 77 ]
+	tests/format
 	tests/lint $(BUILD)/clang
 
 # Unless a regular build exists, the demo gets one without optimization, which compiles in less than half the time.

@@ -36,12 +36,12 @@ static int read_addresses(const char *path, uint16_t port)
         char text[INET_ADDRSTRLEN];
         int n = 0;
 
-        while (file != NULL && n < ADDRESSES_MAX && fscanf(file, "%15s", text) == 1) {
+        while (file != nullptr && n < ADDRESSES_MAX && fscanf(file, "%15s", text) == 1) {
                 address[n].sin_family = AF_INET;
                 address[n].sin_port = htons(port);
                 n += inet_pton(AF_INET, text, &address[n].sin_addr) == 1;
         }
-        if (file != NULL)
+        if (file != nullptr)
                 fclose(file);
         return n;
 }

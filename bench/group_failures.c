@@ -111,7 +111,7 @@ static void print_error(void *user, const char *file, int line, const char *text
 int main(int argc, char **argv)
 {
         static struct model healthy, m;
-        struct config *c = argc == 2 ? config_load(argv[1], print_error, NULL) : NULL;
+        struct config *c = argc == 2 ? config_load(argv[1], print_error, nullptr) : nullptr;
         char name[256], nodes[4096];
 
         if (!c)

@@ -86,7 +86,7 @@ static void print_failure(const struct options *o, uint64_t seed, const struct s
                r->text);
         if (o->trace)
                 return;
-        char *description = NULL;
+        char *description = nullptr;
         size_t size = 0;
         FILE *memory = open_memstream(&description, &size);
         if (!memory)
@@ -102,7 +102,7 @@ static void run_schedules_of_job(const struct options *o, int job, struct sim_st
         for (uint64_t seed = o->first_seed + (uint64_t)job;
              seed <= o->last_seed && !stop_requested && !(o->stop && stats->failed);
              seed += (uint64_t)o->jobs) {
-                struct schedule_result r = schedule_run(&o->schedule, seed, o->trace ? stdout : NULL);
+                struct schedule_result r = schedule_run(&o->schedule, seed, o->trace ? stdout : nullptr);
                 sim_stats_add(stats, &r);
                 if (r.failed && stats->failed <= 3) {
                         print_failure(o, seed, &r);
@@ -138,11 +138,11 @@ static bool run_jobs(const struct options *o, struct sim_stats *all)
 {
         int fd[JOBS_MAX] = {0}, status;
         struct sim_stats *stats = calloc(1, sizeof(*stats));
-        bool ok = stats != NULL;
+        bool ok = stats != nullptr;
 
         fflush(stdout);
         for (int job = 0; job < o->jobs && ok; job++) {
-                fd[job] = child_fork_with_socket(run_job, &(struct job){o, job}, SOCK_STREAM, NULL);
+                fd[job] = child_fork_with_socket(run_job, &(struct job){o, job}, SOCK_STREAM, nullptr);
                 ok = fd[job] >= 0;
         }
         for (int job = 0; job < o->jobs && ok; job++) {
@@ -214,24 +214,24 @@ static bool parse_arbiter(const char *text, struct schedule_options *s)
 static int parse_options(int argc, char **argv, struct options *o)
 {
         static const struct option longs[] = {
-                {"seeds", required_argument, NULL, 's'}, {"forever", no_argument, NULL, 'f'},
-                {"nodes", required_argument, NULL, 'n'}, {"arbiter", required_argument, NULL, 'a'},
-                {"data", no_argument, NULL, 'd'},        {"copies", no_argument, NULL, 'C'},
-                {"replicas", no_argument, NULL, 'P'},    {"dependents", no_argument, NULL, 'D'},
-                {"recovery", no_argument, NULL, 'Y'},    {"availability", no_argument, NULL, 'V'},
-                {"migration", no_argument, NULL, 'G'},   {"maintenance", no_argument, NULL, 'M'},
-                {"detach", no_argument, NULL, 'T'},      {"freeze", no_argument, NULL, 'Z'},
-                {"bound", no_argument, NULL, 'B'},       {"quiet", no_argument, NULL, 'q'},
-                {"jobs", required_argument, NULL, 'j'},  {"stop", no_argument, NULL, 'S'},
-                {"trace", no_argument, NULL, 't'},       {"scenario", required_argument, NULL, 'c'},
-                {"list", no_argument, NULL, 'l'},        {"every", required_argument, NULL, 'e'},
-                {"jitter", no_argument, NULL, 'J'},      {"fixed", no_argument, NULL, 'F'},
-                {"help", no_argument, NULL, 'h'},        {NULL, 0, NULL, 0},
+                {"seeds", required_argument, nullptr, 's'}, {"forever", no_argument, nullptr, 'f'},
+                {"nodes", required_argument, nullptr, 'n'}, {"arbiter", required_argument, nullptr, 'a'},
+                {"data", no_argument, nullptr, 'd'},        {"copies", no_argument, nullptr, 'C'},
+                {"replicas", no_argument, nullptr, 'P'},    {"dependents", no_argument, nullptr, 'D'},
+                {"recovery", no_argument, nullptr, 'Y'},    {"availability", no_argument, nullptr, 'V'},
+                {"migration", no_argument, nullptr, 'G'},   {"maintenance", no_argument, nullptr, 'M'},
+                {"detach", no_argument, nullptr, 'T'},      {"freeze", no_argument, nullptr, 'Z'},
+                {"bound", no_argument, nullptr, 'B'},       {"quiet", no_argument, nullptr, 'q'},
+                {"jobs", required_argument, nullptr, 'j'},  {"stop", no_argument, nullptr, 'S'},
+                {"trace", no_argument, nullptr, 't'},       {"scenario", required_argument, nullptr, 'c'},
+                {"list", no_argument, nullptr, 'l'},        {"every", required_argument, nullptr, 'e'},
+                {"jitter", no_argument, nullptr, 'J'},      {"fixed", no_argument, nullptr, 'F'},
+                {"help", no_argument, nullptr, 'h'},        {nullptr, 0, nullptr, 0},
         };
         bool good = true, forever = false, seeds = false;
         int opt;
 
-        while (good && (opt = getopt_long(argc, argv, "h", longs, NULL)) != -1) {
+        while (good && (opt = getopt_long(argc, argv, "h", longs, nullptr)) != -1) {
                 switch (opt) {
                 case 's': good = seeds = parse_seeds(optarg, o); break;
                 case 'f': forever = true; break;
@@ -257,7 +257,7 @@ static int parse_options(int argc, char **argv, struct options *o)
                         break;
                 case 'c':
                         o->scenarios = true;
-                        o->scenario = strcmp(optarg, "all") == 0 ? NULL : optarg;
+                        o->scenario = strcmp(optarg, "all") == 0 ? nullptr : optarg;
                         break;
                 case 'e':
                         o->seed_step = (unsigned)atoi(optarg);
@@ -274,7 +274,7 @@ static int parse_options(int argc, char **argv, struct options *o)
                 }
         }
         if (forever && !seeds)
-                o->first_seed = (uint64_t)time(NULL) << 24;
+                o->first_seed = (uint64_t)time(nullptr) << 24;
         if (forever)
                 o->last_seed = UINT64_MAX / 2;
         return good && optind == argc ? 0 : 2;
@@ -305,7 +305,7 @@ int main(int argc, char **argv)
                         fprintf(stderr, "haven-sim: no scenario '%s': see --list\n", o.scenario);
                 return failed == 0 ? 0 : failed > 0 ? 1 : 2;
         }
-        sigaction(SIGINT, &action, NULL);
-        sigaction(SIGTERM, &action, NULL);
+        sigaction(SIGINT, &action, nullptr);
+        sigaction(SIGTERM, &action, nullptr);
         return run_schedules(&o);
 }

@@ -110,7 +110,7 @@ void sim_print_trace_tail(const char *description, FILE *out)
         const char *end = strstr(description, "VIOLATION"), *from;
         int lines = 0;
 
-        end = end ? strchr(end, '\n') : NULL;
+        end = end ? strchr(end, '\n') : nullptr;
         end = end ? end : description + strlen(description);
         for (from = end; from > description && lines < TRACE_TAIL_LINES; from--)
                 lines += from[-1] == '\n' && from != end;

@@ -192,7 +192,7 @@ static void test_late_write_of_previous_core(struct scenario_context *s)
         scenario_expect(s, run_until_write_begins(s, leader, DISK_RENEWAL, span_s(1)),
                         "the leader did not write a lease renewal");
         const struct disk_record *old = world_disk_pending_write(s->w, leader);
-        scenario_expect(s, old != NULL, "the leader has no pending write to the arbiter disk");
+        scenario_expect(s, old != nullptr, "the leader has no pending write to the arbiter disk");
         if (!old)
                 return;
         world_disk_hold_writes(s->w, leader, true);

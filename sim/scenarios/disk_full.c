@@ -56,7 +56,7 @@ static void test_survivor_cannot_write(struct scenario_context *s)
         scenario_run_for(s, span_s(1));
         survival = cluster_quorum_status(world_node_cluster(s->w, leader), (instant){world_now(s->w).us});
         quorum_status_text(&survival, text, sizeof(text));
-        scenario_expect(s, strstr(text, "cannot write its state: the disk is full") != NULL,
+        scenario_expect(s, strstr(text, "cannot write its state: the disk is full") != nullptr,
                         "the quorum status does not mention the full disk: %s", text);
         (void)expect_switchover_works(s);
         world_power_off(s->w, leader);

@@ -91,7 +91,7 @@ static void expect_remedy(struct scenario_context *s, uint8_t node, const char *
         char text[256] = "";
 
         (void)cluster_lost_quorum_remedy(world_node_cluster(s->w, node), text, sizeof(text));
-        scenario_expect(s, expected ? strstr(text, expected) != NULL : !text[0], "the remedy is \"%s\"",
+        scenario_expect(s, expected ? strstr(text, expected) != nullptr : !text[0], "the remedy is \"%s\"",
                         text);
 }
 
@@ -268,7 +268,7 @@ static void test_arbiter_is_not_overruled(struct scenario_context *s)
         world_isolate_node(s->w, ALPHA, true);
         scenario_run_for(s, span_s(4));
         uint8_t leader = world_leader(s->w);
-        expect_remedy(s, !leader, NULL);
+        expect_remedy(s, !leader, nullptr);
         confirm_off(s, !leader, leader);
         scenario_expect_holder(s, 0, leader);
         scenario_expect_holder(s, 1, leader);
@@ -370,10 +370,7 @@ static void test_frozen_group_is_restarted(struct scenario_context *s)
                         "group0 runs under its earlier epoch");
 }
 
-#define PAIR(model, ...)                                                                                     \
-        {                                                                                                    \
-                .nodes = 2, .arbiter = &arbiter_##model, __VA_ARGS__                                         \
-        }
+#define PAIR(model, ...) {.nodes = 2, .arbiter = &arbiter_##model, __VA_ARGS__}
 
 const struct scenario scenarios_forced_quorum[] = {
         {"forced-quorum",

@@ -223,18 +223,11 @@ static void test_on_stop_failure_fence(struct scenario_context *s)
         expect_fenced(s, node);
 }
 
-#define RESTART_WITH_CONFIG                                                                                  \
-        {                                                                                                    \
-                .nodes = 3, .constraints = CONSTRAINT_AFTER | CONSTRAINT_RESTART                             \
-        }
+#define RESTART_WITH_CONFIG {.nodes = 3, .constraints = CONSTRAINT_AFTER | CONSTRAINT_RESTART}
 #define TWO_INSTANCES_CONFIG                                                                                 \
-        {                                                                                                    \
-                .nodes = 3, .groups = 3, .everywhere = true, .policy.instances = 2, .failures_persist = true \
-        }
+        {.nodes = 3, .groups = 3, .everywhere = true, .policy.instances = 2, .failures_persist = true}
 #define ON_FAILURE_CONFIG(what, ...)                                                                         \
-        {                                                                                                    \
-                .failures_persist = true, .policy.on_failure = ON_FAILURE_##what, __VA_ARGS__                \
-        }
+        {.failures_persist = true, .policy.on_failure = ON_FAILURE_##what, __VA_ARGS__}
 
 const struct scenario scenarios_group_policies[] = {
         {"restart-with-switchover",

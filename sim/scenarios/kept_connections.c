@@ -1,10 +1,7 @@
 /* Scenarios in which a former owner keeps its connections (rule 50). group1 does not fail back. */
 #include "scenarios/scenario.h"
 
-#define KEEP_TIME                                                                                            \
-        {                                                                                                    \
-                .us = 30000000                                                                               \
-        }
+#define KEEP_TIME {.us = 30000000}
 
 static uint32_t kept_as_seen_by(struct scenario_context *s, uint8_t observer, uint8_t node)
 {

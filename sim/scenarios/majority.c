@@ -368,10 +368,7 @@ static void test_leader_receives_no_acks(struct scenario_context *s)
         scenario_expect_settled_within(s, SPAN_ZERO);
 }
 
-#define WORST_CLOCK_DRIFTS                                                                                   \
-        {                                                                                                    \
-                -0.01, -0.01, 0.01, 0.01, 0.01                                                               \
-        }
+#define WORST_CLOCK_DRIFTS {-0.01, -0.01, 0.01, 0.01, 0.01}
 
 const struct scenario scenarios_majority[] = {
         {"one-way-cut-heals-with-old-document",

@@ -88,7 +88,7 @@ static void check_given_up_writes(struct mirror_model *m, uint8_t node, int k,
 
 static void replicate(struct mirror_model *m, uint8_t node, int k, int from)
 {
-        struct model_copy *c = &m->copy[node][k], *primary = from < 0 ? NULL : &m->copy[from][k];
+        struct model_copy *c = &m->copy[node][k], *primary = from < 0 ? nullptr : &m->copy[from][k];
         struct mirror_copy *status = &c->process.status;
 
         status->is_primary = status->connected = false;

@@ -76,10 +76,7 @@ static void test_member_only_reports(struct scenario_context *s)
         scenario_expect_max_outage(s, 0, SPAN_ZERO);
 }
 
-#define OLD_PAIR                                                                                             \
-        {                                                                                                    \
-                .nodes = 2, .old_release = 3, .arbiter = &arbiter_witness                                    \
-        }
+#define OLD_PAIR {.nodes = 2, .old_release = 3, .arbiter = &arbiter_witness}
 
 const struct scenario scenarios_old_peers[] = {
         {"old-peer-description",

@@ -103,10 +103,7 @@ static void test_forced_quorum_knows_nothing(struct scenario_context *s)
         expect_owners(s, ALPHA, OWNER_HISTORY_UNKNOWN);
 }
 
-#define WITH_WITNESS                                                                                         \
-        {                                                                                                    \
-                .nodes = 2, .arbiter = &arbiter_witness, .promotable = true                                  \
-        }
+#define WITH_WITNESS {.nodes = 2, .arbiter = &arbiter_witness, .promotable = true}
 
 const struct scenario scenarios_owner_history[] = {
         {"owners-from-arbiter", "a node that boots alone learns that its peer has run the group",

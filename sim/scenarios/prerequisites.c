@@ -31,7 +31,7 @@ static void expect_no_failure(struct scenario_context *s, uint8_t nodes)
 {
         const char *description = world_drain_log(s->w);
 
-        scenario_expect(s, strstr(description, "group-failed") == NULL,
+        scenario_expect(s, strstr(description, "group-failed") == nullptr,
                         "a missing prerequisite was logged as a group failure");
         for (uint8_t g = 0; g < 2; g++)
                 for (uint8_t i = 0; i < nodes; i++)

@@ -407,10 +407,7 @@ static void test_held_dependent(struct scenario_context *s)
         scenario_expect_holder(s, 1, world_group_holder(s->w, 0));
 }
 
-#define RECOVERY_CONFIG(...)                                                                                 \
-        {                                                                                                    \
-                .nodes = 3, .failures_persist = true, __VA_ARGS__                                            \
-        }
+#define RECOVERY_CONFIG(...) {.nodes = 3, .failures_persist = true, __VA_ARGS__}
 
 const struct scenario scenarios_recovery[] = {
         {"retry-finds-recovered-node", "a group that has failed everywhere is retried, at a limited rate",

@@ -9,10 +9,7 @@
 #define BETA  1
 #define GAMMA 2
 
-#define THREE_NODE_CONFIG(...)                                                                               \
-        {                                                                                                    \
-                .nodes = 3, .replicated = 1, .arbiter = &arbiter_witness, __VA_ARGS__                        \
-        }
+#define THREE_NODE_CONFIG(...) {.nodes = 3, .replicated = 1, .arbiter = &arbiter_witness, __VA_ARGS__}
 
 static void expect_no_writes(struct scenario_context *s, span length)
 {

@@ -4,10 +4,7 @@
 
 #include <string.h>
 
-#define PAIR_WITH_FENCING                                                                                    \
-        {                                                                                                    \
-                .nodes = 2, .replicated = 1, .arbiter = &arbiter_fence, .fence = true                        \
-        }
+#define PAIR_WITH_FENCING {.nodes = 2, .replicated = 1, .arbiter = &arbiter_fence, .fence = true}
 
 /* Runs the simulation until the next database write is acknowledged, or until the timeout `maximum` expires.
  * Returns the elapsed time. */

@@ -5,15 +5,9 @@
 
 #include "world/arbiter_model.h"
 
-#define REPLICATED_CONFIG(n)                                                                                 \
-        {                                                                                                    \
-                .nodes = (n), .replicated = 1, .arbiter = &arbiter_witness                                   \
-        }
+#define REPLICATED_CONFIG(n) {.nodes = (n), .replicated = 1, .arbiter = &arbiter_witness}
 
-#define REPLICATION_SCENARIO(name, about, play)                                                              \
-        {                                                                                                    \
-                name, about, REPLICATED_CONFIG(3), play                                                      \
-        }
+#define REPLICATION_SCENARIO(name, about, play) {name, about, REPLICATED_CONFIG(3), play}
 
 /* Expects that a new write is acknowledged to a client within the given time. Runs the simulation until
  * then. */

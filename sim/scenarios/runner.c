@@ -55,7 +55,7 @@ void scenario_expect_max_outage(struct scenario_context *s, uint8_t group, span 
 
 void scenario_expect_logged(struct scenario_context *s, const char *description, const char *text)
 {
-        scenario_expect(s, strstr(description, text) != NULL, "the log does not contain '%s'", text);
+        scenario_expect(s, strstr(description, text) != nullptr, "the log does not contain '%s'", text);
 }
 
 void scenario_run_for(struct scenario_context *s, span length)
@@ -172,7 +172,7 @@ static bool run_scenario(const struct scenario *what, unsigned every, bool trace
         uint64_t seeds = what->config.nodes > 16 ? 2 : SCENARIO_SEED_COUNT;
 
         for (uint64_t seed = 1; seed <= seeds && ok; seed += every)
-                ok = run_scenario_with_seed(what, seed, trace ? stdout : NULL);
+                ok = run_scenario_with_seed(what, seed, trace ? stdout : nullptr);
         if (ok)
                 printf("ok %s\n", what->name);
         return ok;

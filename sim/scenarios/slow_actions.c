@@ -24,7 +24,7 @@ static void expect_settled_without_failure(struct scenario_context *s, uint8_t n
         scenario_expect_settled_within(s, SPAN_ZERO);
         if (node != NODE_NONE)
                 scenario_expect_holder(s, 0, node);
-        scenario_expect(s, strstr(world_drain_log(s->w), "group-failed") == NULL,
+        scenario_expect(s, strstr(world_drain_log(s->w), "group-failed") == nullptr,
                         "a slow start or stop was logged as a group failure");
 }
 
@@ -50,7 +50,7 @@ static void test_stop_during_start(struct scenario_context *s)
         (void)world_drain_log(s->w);
         scenario_run_for(s, span_s(8));
         scenario_expect_holder(s, 0, NODE_NONE);
-        scenario_expect(s, strstr(world_drain_log(s->w), "group-started group0") == NULL,
+        scenario_expect(s, strstr(world_drain_log(s->w), "group-started group0") == nullptr,
                         "group0 was logged as started after the stop command");
         for (uint8_t i = 0; i < 3; i++)
                 scenario_expect(s, !world_node_runs_group(s->w, i, 0),

@@ -264,14 +264,8 @@ static void test_arbiter_restored_from_backup(struct scenario_context *s)
         expect_arbiter_votes_again(s);
 }
 
-#define PAIR_WITH_ARBITER(kind)                                                                              \
-        {                                                                                                    \
-                .nodes = 2, .arbiter = &arbiter_##kind                                                       \
-        }
-#define SCENARIO(kind, name, about, play)                                                                    \
-        {                                                                                                    \
-#kind "-" name, about, PAIR_WITH_ARBITER(kind), play                                         \
-        }
+#define PAIR_WITH_ARBITER(kind)           {.nodes = 2, .arbiter = &arbiter_##kind}
+#define SCENARIO(kind, name, about, play) {#kind "-" name, about, PAIR_WITH_ARBITER(kind), play}
 /* clang-format off */
 #define COMMON_SCENARIOS(kind)                                                                                    \
         SCENARIO(kind, "split-both-see-it",                                                                  \

@@ -13,7 +13,7 @@ static const struct arbiter_model *choose_arbiter(const struct schedule_options 
 
         if (!o->every_arbiter)
                 return o->arbiter;
-        return seed % (n + 1) == n ? NULL : arbiter_model_at(seed % (n + 1));
+        return seed % (n + 1) == n ? nullptr : arbiter_model_at(seed % (n + 1));
 }
 
 /* Chooses the number of nodes. Small clusters are more likely, because the cost grows with the number of node
@@ -150,6 +150,6 @@ struct world_config schedule_generate_world_config(const struct schedule_options
         if (c.replicated && c.arbiter && c.arbiter->type == CLUSTER_ARBITER_WEAK)
                 /* Removing a node could make the number of nodes even. The weak arbiter would then get a
                  * vote, which is unsafe with replicated data. */
-                c.arbiter = NULL;
+                c.arbiter = nullptr;
         return c;
 }

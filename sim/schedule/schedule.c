@@ -244,9 +244,9 @@ static bool is_run_mode_changing(const struct schedule *s)
 {
         uint8_t leader = world_leader(s->w);
         const struct document *d =
-                leader == NODE_NONE ? NULL : cluster_document(world_node_cluster(s->w, leader));
+                leader == NODE_NONE ? nullptr : cluster_document(world_node_cluster(s->w, leader));
         const struct assignment *a =
-                d ? document_find_group_const(d, world_group_id((uint8_t)(s->c.groups - 1))) : NULL;
+                d ? document_find_group_const(d, world_group_id((uint8_t)(s->c.groups - 1))) : nullptr;
 
         return a && a->run_mode != (s->c.everywhere ? GROUP_EVERYWHERE : GROUP_SINGLE_OWNER);
 }

@@ -38,7 +38,7 @@ static void *create_pair(struct world *w)
         p->model[1] = strong[kind / 6 % 3];
         for (uint8_t i = 0; i < 2; i++) {
                 w->acting_arbiter = i;
-                p->state[i] = p->model[i]->create ? p->model[i]->create(w) : NULL;
+                p->state[i] = p->model[i]->create ? p->model[i]->create(w) : nullptr;
         }
         return p;
 }

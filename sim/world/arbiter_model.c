@@ -20,7 +20,7 @@ const struct arbiter_model *arbiter_model_find(const char *name)
         for (size_t i = 0; i < sizeof(special_models) / sizeof(special_models[0]); i++)
                 if (strcmp(special_models[i]->name, name) == 0)
                         return special_models[i];
-        return NULL;
+        return nullptr;
 }
 
 size_t arbiter_model_count(void)
@@ -83,7 +83,7 @@ void arbiter_model_create(struct world *w)
 {
         const struct arbiter_model *model = w->config.arbiter;
 
-        w->arbiter_state = model && model->create ? model->create(w) : NULL;
+        w->arbiter_state = model && model->create ? model->create(w) : nullptr;
 }
 
 void arbiter_model_destroy(struct world *w)

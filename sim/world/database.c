@@ -28,7 +28,7 @@ static struct sim_database *next_database(const struct world *w, uint8_t node,
 {
         uint8_t group = before ? (uint8_t)(before->all->group + 1) : 0;
 
-        return group < w->config.replicated ? get_database(w, group, node) : NULL;
+        return group < w->config.replicated ? get_database(w, group, node) : nullptr;
 }
 
 /* Returns the maximum delay between a core and haven-data, in microseconds. */
@@ -316,7 +316,7 @@ static void send_replication_instructions(struct world *w, const struct machine 
 
 void sim_db_send_instructions(struct world *w, struct machine *m)
 {
-        for (struct sim_database *db = NULL; (db = next_database(w, machine_index(w, m), db)) != NULL;)
+        for (struct sim_database *db = nullptr; (db = next_database(w, machine_index(w, m), db)) != nullptr;)
                 send_replication_instructions(w, m, db);
 }
 
@@ -488,7 +488,8 @@ void sim_db_on_group_stopped(struct world *w, struct machine *m, uint8_t g)
 
 void sim_db_power_off(struct world *w, struct machine *m)
 {
-        for (struct sim_database *db = NULL; (db = next_database(w, machine_index(w, m), db)) != NULL;) {
+        for (struct sim_database *db = nullptr;
+             (db = next_database(w, machine_index(w, m), db)) != nullptr;) {
                 stop_primary(w, db, "loses its power");
                 db->session++;
                 db->wants_primary = db->applied_primary = false;
@@ -566,7 +567,7 @@ void world_back_up_data(struct world *w, uint8_t node)
 
 bool world_restore_data(struct world *w, uint8_t node, bool nothing)
 {
-        struct sim_database *db = w->config.replicated ? get_database(w, 0, node) : NULL;
+        struct sim_database *db = w->config.replicated ? get_database(w, 0, node) : nullptr;
 
         if (!db || w->machine[node].powered || (!nothing && !db->has_backup))
                 return false;
@@ -579,7 +580,7 @@ bool world_restore_data(struct world *w, uint8_t node, bool nothing)
 
 void sim_db_erase_node_records(struct world *w, uint8_t node)
 {
-        for (struct sim_database *db = NULL; (db = next_database(w, node, db)) != NULL;) {
+        for (struct sim_database *db = nullptr; (db = next_database(w, node, db)) != nullptr;) {
                 db->recorded_marker = (struct data_marker){0};
                 db->recorded_lineage = 0;
                 db->is_unproven = false;

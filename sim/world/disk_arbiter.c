@@ -318,7 +318,7 @@ const struct disk_record *world_disk_pending_write(const struct world *w, uint8_
 {
         const struct disk_process *process = &((struct disk_model *)w->arbiter_state)->process[node];
 
-        return process->busy && process->writing ? &process->pending.record : NULL;
+        return process->busy && process->writing ? &process->pending.record : nullptr;
 }
 
 void world_disk_complete_write(struct world *w, uint8_t node)

@@ -104,8 +104,8 @@ static void begin_next_exchange(struct world *w, struct etcd_model *e, uint8_t n
         struct sim_etcd_client *r = &e->client[node];
         struct sim_etcd_exchange *x = r->next;
 
-        r->busy = x != NULL;
-        r->next = NULL;
+        r->busy = x != nullptr;
+        r->next = nullptr;
         if (x)
                 transmit_exchange(w, e, node, x);
 }
@@ -224,7 +224,7 @@ static void on_event(struct world *w, void *self, struct sim_event *h)
 {
         struct sim_etcd_exchange *x = h->data;
 
-        h->data = NULL;
+        h->data = nullptr;
         if (is_in_transit_to_etcd(x))
                 execute_etcd_read_or_swap(w, self, h->node, x);
         else

@@ -53,7 +53,7 @@ struct fence_arbiter_model {
 
 static void *create_model(struct world *w)
 {
-        return w->config.nodes == 2 ? calloc(1, sizeof(struct fence_arbiter_model)) : NULL;
+        return w->config.nodes == 2 ? calloc(1, sizeof(struct fence_arbiter_model)) : nullptr;
 }
 
 static void destroy_model(struct world *w, void *self)

@@ -591,7 +591,7 @@ bool world_replicas_are_in_sync(const struct world *w)
 
 const struct cluster *world_node_cluster(const struct world *w, uint8_t node)
 {
-        return w->machine[node].core_up ? w->machine[node].cluster : NULL;
+        return w->machine[node].core_up ? w->machine[node].cluster : nullptr;
 }
 
 struct epoch world_group_epoch(const struct world *w, uint8_t node, uint8_t group)

@@ -16,7 +16,7 @@
  * large field, and are reused through a free list. */
 static struct packet *packet_new(struct world *w, bool document)
 {
-        struct packet *p = document ? NULL : w->free_packets;
+        struct packet *p = document ? nullptr : w->free_packets;
 
         if (p)
                 w->free_packets = p->next;
@@ -109,7 +109,7 @@ static void keep_for_replay(struct world *w, struct packet *p)
 
 void world_send_message(struct world *w, uint8_t from, uint8_t to, const struct message *m)
 {
-        struct packet *p = NULL;
+        struct packet *p = nullptr;
         bool leaves = false;
 
         if (!(w->machine[from].configured_nodes & 1ULL << to) ||

@@ -194,7 +194,7 @@ static void on_event(struct world *w, void *self, struct sim_event *h)
 {
         struct witness_exchange *exchange = h->data;
 
-        h->data = NULL;
+        h->data = nullptr;
         switch (exchange->stage) {
         case REQUEST_IN_TRANSIT: on_request_arrived(w, self, h->node, exchange); break;
         case SAVING_STATE: on_state_saved(w, self, h->node, exchange); break;

@@ -43,7 +43,7 @@ struct world *world_new(const struct world_config *config)
         w->settings = calloc(config->nodes, sizeof(*w->settings));
         assert(w->machine && w->settings);
         w->random = config->seed * 0x9e3779b97f4a7c15ULL + 1;
-        w->log = config->collect_log ? calloc(1, EVENT_LOG_SIZE) : NULL;
+        w->log = config->collect_log ? calloc(1, EVENT_LOG_SIZE) : nullptr;
         w->last_partition = -1;
         w->max_dead = config->tuning_round.us ? span_max(config->dead, TUNING_TIMEOUT_MAX) : config->dead;
         for (uint8_t g = 0; g < GROUPS_AND_LOCK_MAX; g++)
@@ -295,7 +295,7 @@ void world_run(struct world *w, span length)
 static bool is_in_group_node_list(const struct world *w, const struct machine *m, uint8_t g)
 {
         int index = machine_group_index(w, m, g);
-        const struct cluster_group *group = index < 0 ? NULL : &machine_settings(w, m)->group[index];
+        const struct cluster_group *group = index < 0 ? nullptr : &machine_settings(w, m)->group[index];
 
         return group && memchr(group->node, machine_index(w, m), group->node_count);
 }

@@ -37,7 +37,7 @@ struct api {
         struct api_hooks hooks;
         void *user;
         struct journal *journal;
-        char path[sizeof(((struct sockaddr_un *)NULL)->sun_path)];
+        char path[sizeof(((struct sockaddr_un *)nullptr)->sun_path)];
         struct api_client *client[API_CLIENTS_MAX]; /* NULL marks a free slot. */
         int client_count;
         struct view view; /* Buffer for building a status snapshot, which is too large for the stack. */
@@ -87,7 +87,7 @@ static json_t *current_view_json(struct api *api)
  * the previous status is skipped, because it needs only the latest one. */
 static void send_status_to_subscribers(struct api *api)
 {
-        char *text = NULL;
+        char *text = nullptr;
         size_t n = 0;
 
         for (int i = 0; i < API_CLIENTS_MAX; i++) {
@@ -174,7 +174,7 @@ static void handle_explain_request(struct api *api, struct api_client *c, const 
 
 static void handle_simulate_request(struct api *api, struct api_client *c, const struct request *r)
 {
-        json_t *cases = NULL;
+        json_t *cases = nullptr;
 
         api->text[0] = '\0';
         int error = api->hooks.simulate
@@ -189,7 +189,7 @@ static void handle_command_request(struct api *api, struct api_client *c, const 
         if (api->hooks.on_command && request_is_command(r))
                 api->hooks.on_command(api->user, r, &c->peer);
         struct api_reply *reply = create_pending_reply(c);
-        reply->api = request_is_command(r) ? api : NULL;
+        reply->api = request_is_command(r) ? api : nullptr;
         reply->command = *r;
         api->hooks.command(api->user, r, reply);
 }
@@ -198,7 +198,7 @@ static void handle_command_request(struct api *api, struct api_client *c, const 
 static json_t *check_permission(const struct api *api, const struct api_client *c, const struct request *r)
 {
         if (!request_is_command(r))
-                return NULL;
+                return nullptr;
         if (c->access == API_ACCESS_ROUTINE && !request_is_routine_command(r))
                 return api_error_response(
                         API_ERROR_PERMISSION_DENIED,
@@ -206,7 +206,7 @@ static json_t *check_permission(const struct api *api, const struct api_client *
                         "standby, online, maintenance, ack, enable, drain and undrain");
         if (c->access == API_ACCESS_ROUTINE)
                 return r->who[0]
-                               ? NULL
+                               ? nullptr
                                : api_error_response(
                                          API_ERROR_INVALID_REQUEST,
                                          "the request must contain the JSON member 'who', with the name of the dashboard user who gives the command");
@@ -218,7 +218,7 @@ static json_t *check_permission(const struct api *api, const struct api_client *
                 return api_error_response(
                         API_ERROR_READ_ONLY,
                         "this socket is read-only; send commands to haven.sock in the same directory");
-        return NULL;
+        return nullptr;
 }
 
 void api_handle_request(struct api *api, struct api_client *c, const char *line, size_t n)
@@ -280,7 +280,7 @@ static struct api_client *release_pending_reply(struct api_reply *reply)
 
         free(reply);
         if (c) {
-                c->reply = NULL;
+                c->reply = nullptr;
                 api_client_reset_idle_time(c);
         }
         return c;
@@ -337,8 +337,7 @@ void api_reply_events(struct api_reply *reply, json_t *events, json_t *silent)
         json_t *event;
         size_t i;
 
-        json_array_foreach(events, i, event)
-        {
+        json_array_foreach (events, i, event) {
                 if (c)
                         api_client_send(c, wrap_in_object("event", json_incref(event)));
         }
@@ -379,7 +378,7 @@ void api_remove_client(struct api *api, struct api_client *c)
 {
         for (int i = 0; i < API_CLIENTS_MAX; i++)
                 if (api->client[i] == c)
-                        api->client[i] = NULL;
+                        api->client[i] = nullptr;
         api->client_count--;
         if (api->client_count == 0)
                 uv_timer_stop(&api->tick); /* With no clients, the timer would wake haven-core needlessly. */

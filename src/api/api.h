@@ -104,7 +104,7 @@ struct api_hooks {
  * outlive the api. Makes the process ignore SIGPIPE. Returns 0 or a negative errno; -EADDRINUSE means that
  * another process listens on `path`. */
 [[nodiscard]] int api_new(uv_loop_t *loop, const char *path, const struct api_hooks *hooks, void *user,
-            struct journal *journal, struct api **ret_api);
+                          struct journal *journal, struct api **ret_api);
 /* If `all` is true, lets every user connect and leaves access control to the hook `get_access`. Otherwise
  * only root and its group can connect, which is the initial setting. */
 void api_set_world_accessible(struct api *api, bool all);

@@ -31,8 +31,8 @@ void api_client_close(struct api_client *c)
                 return;
         c->closing = true;
         if (c->reply)
-                c->reply->client = NULL;
-        c->reply = NULL;
+                c->reply->client = nullptr;
+        c->reply = nullptr;
         api_remove_client(c->api, c);
         uv_close((uv_handle_t *)&c->pipe, on_closed);
 }
@@ -242,7 +242,7 @@ struct api_client *api_client_accept(struct api *api, uv_stream_t *server)
             uv_read_start((uv_stream_t *)&c->pipe, on_alloc, on_read) != 0) {
                 c->closing = true;
                 uv_close((uv_handle_t *)&c->pipe, on_closed);
-                return NULL;
+                return nullptr;
         }
         return c;
 }

@@ -137,7 +137,7 @@ static void *writer_thread_main(void *argument)
                 assert(used < JOURNAL_LINE_MAX);
         }
         drop_reference(d);
-        return NULL;
+        return nullptr;
 }
 
 static int start_writer_thread(struct journal_disk *d)
@@ -152,7 +152,7 @@ static int start_writer_thread(struct journal_disk *d)
                 return -errno;
         (void)fcntl(d->pipe[1], F_SETPIPE_SZ, PIPE_CAPACITY);
         d->refcount = 2;
-        error = -pthread_create(&d->thread, NULL, writer_thread_main, d);
+        error = -pthread_create(&d->thread, nullptr, writer_thread_main, d);
         if (error)
                 d->refcount = 1;
         return error;
@@ -185,7 +185,7 @@ static void journal_disk_close(struct journal_disk *d)
         cleanup_close(&d->pipe[1]);
         clock_gettime(CLOCK_REALTIME, &until);
         until.tv_sec += CLOSE_TIMEOUT_S;
-        if (pthread_timedjoin_np(d->thread, NULL, &until) != 0)
+        if (pthread_timedjoin_np(d->thread, nullptr, &until) != 0)
                 pthread_detach(d->thread);
         drop_reference(d);
 }
@@ -230,7 +230,7 @@ static bool previous_line(struct reverse_line_iterator *lines, const char **ret_
                 return false;
         const char *stop = lines->end - 1; /* The line's newline. */
         const char *newline =
-                stop > lines->start ? memrchr(lines->start, '\n', (size_t)(stop - lines->start)) : NULL;
+                stop > lines->start ? memrchr(lines->start, '\n', (size_t)(stop - lines->start)) : nullptr;
 
         lines->end = newline ? newline + 1 : lines->start;
         *ret_line = lines->end;
@@ -245,7 +245,7 @@ static bool previous_event(struct reverse_line_iterator *lines, struct view_even
         size_t n;
 
         while (previous_line(lines, &line, &n)) {
-                json_auto_t *json = json_loadb(line, n, 0, NULL);
+                json_auto_t *json = json_loadb(line, n, 0, nullptr);
                 if (view_event_from_json(json, ret_event) == 0)
                         return true;
         }
@@ -289,7 +289,7 @@ static void append_to_buffer(struct journal *j, const char *lines, size_t n)
 /* Loads the newest lines of the file `path`, if it exists. Returns 0 or a negative errno. */
 static int load_log_file(struct journal *j, const char *path)
 {
-        auto_free char *buffer = NULL;
+        auto_free char *buffer = nullptr;
         struct stat st;
 
         if (stat(path, &st) == -1)
@@ -304,7 +304,7 @@ static int load_log_file(struct journal *j, const char *path)
         if (n < 0)
                 return (int)n;
         /* Anything after the last newline is a line that a power failure left incomplete. */
-        const char *newline = n ? memrchr(buffer, '\n', (size_t)n) : NULL;
+        const char *newline = n ? memrchr(buffer, '\n', (size_t)n) : nullptr;
         if (newline) {
                 const char *newest = find_start_of_newest_lines(buffer, (size_t)(newline + 1 - buffer));
                 append_to_buffer(j, newest, (size_t)(newline + 1 - newest));

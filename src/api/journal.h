@@ -35,7 +35,8 @@ struct journal_entry {
 /* Creates an event from `entry`, stores it in memory and in `ret_event`, and queues it for writing. Strings
  * that are too long are truncated. Returns 0, or a negative errno if events are currently not reaching the
  * disk; this event may then exist only in memory. */
-[[nodiscard]] int journal_append(struct journal *j, const struct journal_entry *entry, struct view_event *ret_event);
+[[nodiscard]] int journal_append(struct journal *j, const struct journal_entry *entry,
+                                 struct view_event *ret_event);
 
 typedef void journal_read_fn(void *user, const struct view_event *e);
 

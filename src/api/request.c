@@ -93,7 +93,7 @@ static const char *parse_name(const json_t *value, char name[NAME_SIZE])
 
         if (!text || !text_is_valid_name(text) || !text_copy(name, NAME_SIZE, text))
                 return "a name of up to 31 letters, digits, '.', '_' and '-'";
-        return NULL;
+        return nullptr;
 }
 
 static const char *parse_duration(const json_t *value, span *duration)
@@ -102,7 +102,7 @@ static const char *parse_duration(const json_t *value, span *duration)
 
         if (!text || span_parse(text, duration) != 0 || duration->us <= 0)
                 return "a duration such as \"90s\", \"20m\" or \"2h\"";
-        return NULL;
+        return nullptr;
 }
 
 /* Copies a string, but rejects control characters. The text appears in logs, emails and on other users'
@@ -111,7 +111,7 @@ static const char *parse_string(const json_t *value, char *text, size_t size, co
 {
         const char *string = json_string_value(value);
 
-        return string && text_is_sanitized(string) && text_copy(text, size, string) ? NULL : expected;
+        return string && text_is_sanitized(string) && text_copy(text, size, string) ? nullptr : expected;
 }
 
 static const char *parse_nonempty_string(const json_t *value, char *text, size_t size, const char *expected)
@@ -122,7 +122,7 @@ static const char *parse_nonempty_string(const json_t *value, char *text, size_t
 static const char *parse_bool(const json_t *value, bool *ret_bool)
 {
         *ret_bool = json_is_true(value);
-        return json_is_boolean(value) ? NULL : "true or false";
+        return json_is_boolean(value) ? nullptr : "true or false";
 }
 
 static const char *parse_count(const json_t *value, int *count)
@@ -132,7 +132,7 @@ static const char *parse_count(const json_t *value, int *count)
         if (!json_is_integer(value) || n < 0 || n > 1000)
                 return "a number from 0 to 1000";
         *count = (int)n;
-        return NULL;
+        return nullptr;
 }
 
 static const char *parse_event_number(const json_t *value, uint64_t *after)
@@ -142,7 +142,7 @@ static const char *parse_event_number(const json_t *value, uint64_t *after)
         if (!json_is_integer(value) || n < 0)
                 return "an event number";
         *after = (uint64_t)n;
-        return NULL;
+        return nullptr;
 }
 
 static const char *parse_unix_time(const json_t *value, uint32_t *ret_time)
@@ -152,7 +152,7 @@ static const char *parse_unix_time(const json_t *value, uint32_t *ret_time)
         if (n <= 0 || n > UINT32_MAX)
                 return "a time in seconds since 1970";
         *ret_time = (uint32_t)n;
-        return NULL;
+        return nullptr;
 }
 
 static const char *parse_param(enum request_param part, const json_t *value, struct request *r)
@@ -186,7 +186,7 @@ static const char *parse_param(enum request_param part, const json_t *value, str
         case PARAM_SERVER: return parse_string(value, r->server, sizeof(r->server), short_text);
         }
         assert(!"a part of a request");
-        return NULL;
+        return nullptr;
 }
 
 static enum api_error parse_params(json_t *json, struct request *r, char *error)
@@ -195,8 +195,7 @@ static enum api_error parse_params(json_t *json, struct request *r, char *error)
         const char *key, *right;
         json_t *value;
 
-        json_object_foreach(json, key, value)
-        {
+        json_object_foreach (json, key, value) {
                 if (strcmp(key, "command") == 0)
                         continue;
                 int i = text_index(key, param_names, ARRAY_SIZE(param_names));

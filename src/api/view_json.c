@@ -48,7 +48,7 @@ static void map_boot(struct json_map map, uint64_t *boot)
         snprintf(text, sizeof(text), "%016llx", (unsigned long long)*boot);
         JSON_MAP_TEXT(map, "boot", text);
         if (map.reading)
-                *boot = strtoull(text, NULL, 16);
+                *boot = strtoull(text, nullptr, 16);
 }
 
 static void map_node(struct json_map map, struct view_node *node)
@@ -439,5 +439,5 @@ const json_t *view_json_find(const json_t *object, const char *list, const char 
         for (size_t i = 0; i < json_array_size(array); i++)
                 if (json_has_string(json_array_get(array, i), "name", name))
                         return json_array_get(array, i);
-        return NULL;
+        return nullptr;
 }

@@ -184,7 +184,7 @@ static void print_row(const struct styled_output *out, const char *label, enum t
 /* Prints " at 02:14", and includes the weekday if the time is not today. */
 static void print_time(const struct styled_output *out, int64_t wall_us)
 {
-        time_t then = (time_t)(wall_us / 1000000), now = time(NULL);
+        time_t then = (time_t)(wall_us / 1000000), now = time(nullptr);
         struct tm tm, today;
         char text[32];
 
@@ -730,7 +730,7 @@ const char *view_packet_rejection_hint(const char *reason)
         for (size_t i = 0; i < ARRAY_SIZE(hints); i++)
                 if (strcmp(hints[i].reason, reason) == 0)
                         return hints[i].hint;
-        return NULL;
+        return nullptr;
 }
 
 static void print_rejected_packets(const struct styled_output *out, const struct view *v)

@@ -15,7 +15,7 @@ static const struct {
         const char *they_hear;
         const char *remark; /* Printed below the link's row; may be NULL. */
 } link_directions[] = {
-        {"up", "yes", "yes", NULL},
+        {"up", "yes", "yes", nullptr},
         {"late", "late", "yes", "the link is slow or loses packets, or the node is overloaded"},
         {"one-way-in", "yes", "no",
          "that node does not receive this node's heartbeats; check its firewall and the network between the two nodes"},
@@ -29,7 +29,7 @@ static const struct {
 static void print_link_row(const struct styled_output *out, const struct view_node *n,
                            const struct view_link *link, int node_width, int link_width)
 {
-        const char *we_hear = "?", *they_hear = "?", *remark = NULL;
+        const char *we_hear = "?", *they_hear = "?", *remark = nullptr;
         enum text_style tint = print_style_for_state(link->state);
         char heard[48];
 
@@ -109,7 +109,7 @@ void view_print_checks(const struct view *v, bool colour, FILE *to)
 
 void view_event_print(const struct view_event *e, bool colour, FILE *to)
 {
-        view_event_print_with_node(e, NULL, 0, colour, to);
+        view_event_print_with_node(e, nullptr, 0, colour, to);
 }
 
 void view_event_print_with_node(const struct view_event *e, const char *node, int width, bool colour,

@@ -33,5 +33,5 @@ void *array_append(void *address_of_array, size_t *count, size_t element_size)
 {
         char *array = resize(address_of_array, *count + 1, element_size);
 
-        return array ? memset(array + (*count)++ * element_size, 0, element_size) : NULL;
+        return array ? memset(array + (*count)++ * element_size, 0, element_size) : nullptr;
 }

@@ -96,7 +96,7 @@ const uint8_t *reader_get_bytes(struct reader *r, size_t n)
 {
         if (r->failed || reader_remaining(r) < n) {
                 r->failed = true;
-                return NULL;
+                return nullptr;
         }
         const uint8_t *bytes = r->at;
         r->at += n;

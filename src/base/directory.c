@@ -49,7 +49,7 @@ const struct dirent *directory_next(DIR *directory)
         for (const struct dirent *e; directory && (e = readdir(directory));)
                 if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0)
                         return e;
-        return NULL;
+        return nullptr;
 }
 
 int directory_sync_parent(const char *path)

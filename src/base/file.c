@@ -94,11 +94,11 @@ ssize_t file_read_all(const char *path, size_t limit, char **ret_text)
 {
         auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
 
-        *ret_text = NULL;
+        *ret_text = nullptr;
         ssize_t n = fd == -1 ? -errno : read_to_end(fd, limit, ret_text);
         if (n < 0) {
                 free(*ret_text);
-                *ret_text = NULL;
+                *ret_text = nullptr;
         }
         return n;
 }

@@ -55,7 +55,8 @@ FILE *file_open_stream(const char *path);
  * blocks for `capacity` bytes. The new content is written to the spare file in place, and the two files then
  * exchange names. After one call while the disk had free space, later calls of up to `capacity` bytes need no
  * more space. They might still need space if the file system cannot exchange names (NFS). */
-[[nodiscard]] int file_replace_preallocated(const char *path, const void *bytes, size_t n, size_t capacity, mode_t mode);
+[[nodiscard]] int file_replace_preallocated(const char *path, const void *bytes, size_t n, size_t capacity,
+                                            mode_t mode);
 
 /* Overwrites an existing file in place, which needs no free space. Returns 0, -EINVAL if the size of the file
  * is not `n`, or another negative errno. The write is atomic across a power failure only if it is smaller

@@ -31,7 +31,7 @@ struct loop_timer *loop_timer_new(uv_loop_t *loop, loop_timer_fn *on_time, void 
         struct loop_timer *t = calloc(1, sizeof(*t));
 
         if (!t)
-                return NULL;
+                return nullptr;
         t->on_expired = on_time;
         t->user = user;
         uv_timer_init(loop, &t->uv);
@@ -85,12 +85,12 @@ struct loop_watch *loop_watch_new(uv_loop_t *loop, int fd, int events, loop_watc
         struct loop_watch *w = calloc(1, sizeof(*w));
 
         if (!w)
-                return NULL;
+                return nullptr;
         w->on_event = on_event;
         w->user = user;
         if (uv_poll_init(loop, &w->uv, fd) < 0) {
                 free(w);
-                return NULL;
+                return nullptr;
         }
         w->uv.data = w;
         uv_poll_start(&w->uv, events, on_poll);

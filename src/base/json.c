@@ -122,7 +122,7 @@ void json_map_text(struct json_map map, const char *key, char *text, size_t size
                 return;
         }
         const char *member = json_string_value(json_object_get(map.json, key));
-        text_copy(text, size, record_result(map, member != NULL) ? member : "");
+        text_copy(text, size, record_result(map, member != nullptr) ? member : "");
 }
 
 json_int_t json_map_read_integer(struct json_map map, const char *key, json_int_t fallback)

@@ -38,7 +38,7 @@ void log_open(const char *name, bool to_stderr, enum log_level threshold)
 {
         sink.name = name;
         sink.to_stderr = to_stderr;
-        sink.journal = getenv("JOURNAL_STREAM") != NULL;
+        sink.journal = getenv("JOURNAL_STREAM") != nullptr;
         sink.max_level = threshold;
         sink.opened = true;
         if (!to_stderr)

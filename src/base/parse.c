@@ -52,7 +52,7 @@ bool text_ends_with(const char *text, const char *suffix)
 
 const char *text_skip_prefix(const char *text, const char *prefix)
 {
-        return text_starts_with(text, prefix) ? text + strlen(prefix) : NULL;
+        return text_starts_with(text, prefix) ? text + strlen(prefix) : nullptr;
 }
 
 int text_index(const char *text, const char *const *names, size_t count)

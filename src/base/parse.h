@@ -22,8 +22,8 @@ bool text_is_listed(const char *text, char *const *list);
 bool text_is_listed_nocase(const char *text, char *const *list);
 
 /* Returns true if `text` equals one of the following arguments. */
-#define TEXT_IS_ONE_OF(text, ...)        text_is_listed(text, (char *[]){__VA_ARGS__, NULL})
-#define TEXT_IS_ONE_OF_NOCASE(text, ...) text_is_listed_nocase(text, (char *[]){__VA_ARGS__, NULL})
+#define TEXT_IS_ONE_OF(text, ...)        text_is_listed(text, (char *[]){__VA_ARGS__, nullptr})
+#define TEXT_IS_ONE_OF_NOCASE(text, ...) text_is_listed_nocase(text, (char *[]){__VA_ARGS__, nullptr})
 
 /* Returns the size of the UTF-8 byte-order mark at the start of the string, or 0 if there is none. Editors
  * on Windows write such a mark. */

@@ -39,7 +39,7 @@ const char *perl_regex_strip_prefix(const char *expect)
 
 struct perl_regex *perl_regex_compile(const char *expect, char *why, size_t why_size)
 {
-        pcre2_compile_context *context = pcre2_compile_context_create(NULL);
+        pcre2_compile_context *context = pcre2_compile_context_create(nullptr);
         PCRE2_UCHAR text[160] = "";
         size_t at;
         int error;
@@ -47,7 +47,7 @@ struct perl_regex *perl_regex_compile(const char *expect, char *why, size_t why_
         assert(perl_regex_has_prefix(expect));
         if (!context) {
                 snprintf(why, why_size, "out of memory");
-                return NULL;
+                return nullptr;
         }
         pcre2_set_newline(context, PCRE2_NEWLINE_LF);
         /* With these options, invalid UTF-8 in the searched text matches nothing, but the rest of the text is
@@ -71,8 +71,8 @@ void perl_regex_free(struct perl_regex *p)
 
 bool perl_regex_matches(const struct perl_regex *p, const char *bytes, size_t n)
 {
-        pcre2_match_context *context = pcre2_match_context_create(NULL);
-        pcre2_match_data *found = pcre2_match_data_create(1, NULL);
+        pcre2_match_context *context = pcre2_match_context_create(nullptr);
+        pcre2_match_data *found = pcre2_match_data_create(1, nullptr);
         int r = PCRE2_ERROR_NOMEMORY;
 
         if (context && found) {

@@ -22,5 +22,5 @@ const char *secret_extract_first_line(char *text, size_t n, size_t size)
                 return "is empty or begins with an empty line; write the secret on the first line";
         memmove(text, text + mark, end - mark);
         text[end - mark] = '\0';
-        return NULL;
+        return nullptr;
 }

@@ -50,7 +50,7 @@ static bool can_colocated_groups_run_on(const struct cluster *c, uint8_t g, uint
         for (uint8_t i = 0; i < c->settings->group_count; i++)
                 others |= p[i].to == node ? 1ULL << i : 0;
         return placement_is_move_target(&q, unit, node) &&
-               placement_groups_fit_on_node(&q, unit, others & ~unit, node, NULL);
+               placement_groups_fit_on_node(&q, unit, others & ~unit, node, nullptr);
 }
 
 /* Chooses the target for a move that names no node: the most preferred node that can run the group and is not
@@ -252,7 +252,7 @@ bool command_is_ready(const struct cluster *c)
 static bool is_move_to_unmarked_replica(const struct cluster *c, const struct cluster_command *command)
 {
         int g = command->type == COMMAND_MOVE ? cluster_group_index(c, command->group) : -1;
-        const struct assignment *a = g < 0 ? NULL : group_assignment(c, (uint8_t)g);
+        const struct assignment *a = g < 0 ? nullptr : group_assignment(c, (uint8_t)g);
 
         if (!a || command_resolve_move_target(c, (uint8_t)g, command->node) != NODE_NONE)
                 return false;

@@ -36,7 +36,7 @@ const struct assignment *document_find_group_const(const struct document *d, uin
         for (size_t i = 0; i < d->group_count; i++)
                 if (d->group[i].group == group)
                         return &d->group[i];
-        return NULL;
+        return nullptr;
 }
 
 const struct assignment *document_find_group_hinted(const struct document *d, uint32_t group, size_t place)

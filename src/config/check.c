@@ -179,7 +179,7 @@ static const struct config_setting *find_setting(enum check_type kind, const cha
              each++)
                 if (strcmp(setting->name, name) == 0)
                         return setting;
-        return NULL;
+        return nullptr;
 }
 
 static void decode_value(struct reader *from, const struct config_setting *setting, struct config_check *c)
@@ -216,7 +216,7 @@ static void decode_settings(struct reader *from, struct config_check *c, bool co
                         c->patient = true;
                         continue;
                 }
-                const struct config_setting *setting = from->failed ? NULL : find_setting(c->type, name);
+                const struct config_setting *setting = from->failed ? nullptr : find_setting(c->type, name);
                 unsigned values = reader_get_u8(from);
                 bool twice = false;
                 for (size_t i = 0; i < count; i++)
@@ -315,7 +315,7 @@ static bool format_non_address_target(const struct config_check *c, char text[st
         case CHECK_TCP:
                 if (c->socket)
                         snprintf(text, CHECK_TARGET_SIZE, "socket %s", c->socket);
-                return c->socket != NULL;
+                return c->socket != nullptr;
         case CHECK_HTTP: format_http_target(c, text); return true;
         case CHECK_COMMAND: format_command_target(&c->command, text); return true;
         case CHECK_LOAD: snprintf(text, CHECK_TARGET_SIZE, "load"); return true;

@@ -43,7 +43,7 @@ static void fill_group_settings(const struct config *c, const struct config_grou
         to->definition = from->digest;
         to->freeze_timeout = config_group_can_freeze(from) ? from->freeze_timeout : SPAN_ZERO;
         to->unresumable = config_group_is_unresumable(from);
-        to->mirrors = config_has_mirror(from, NULL);
+        to->mirrors = config_has_mirror(from, nullptr);
         for (size_t i = 0; i < from->resource_count; i++) {
                 to->promotable |= config_as_ocf(&from->resource[i])->promotable;
                 to->remote_start |= config_as_address(&from->resource[i])->provider.type != PROVIDER_NONE;

@@ -29,7 +29,7 @@ const struct config_resource *config_replicated_resource(const struct config_gro
         for (size_t i = 0; i < g->resource_count; i++)
                 if (config_type_is_replicated(g->resource[i].kind))
                         return &g->resource[i];
-        return NULL;
+        return nullptr;
 }
 
 const struct config_resource *config_first_filesystem(const struct config_group *g)
@@ -37,7 +37,7 @@ const struct config_resource *config_first_filesystem(const struct config_group 
         for (size_t i = 0; i < g->resource_count; i++)
                 if (g->resource[i].kind == RESOURCE_FILESYSTEM)
                         return &g->resource[i];
-        return NULL;
+        return nullptr;
 }
 
 bool config_has_mirror(const struct config_group *g, const char *path)
@@ -54,7 +54,7 @@ const struct ip *config_node_ip(const struct config_node *n)
         return n->address_count     ? &n->address[0]
                : n->multicast_count ? &n->multicast[0]
                : n->broadcast_count ? &n->broadcast[0]
-                                    : NULL;
+                                    : nullptr;
 }
 
 bool config_node_lacks_ip(const struct config_node *n)
@@ -73,7 +73,7 @@ const char *config_alert_event_name(unsigned on)
                 if (on == 1U << i)
                         return schema_alert_events[i];
         assert(!"an alert about one thing has one bit");
-        return NULL;
+        return nullptr;
 }
 
 const char *config_arbiter_type_name(enum arbiter_type kind)
@@ -247,7 +247,7 @@ const char *config_pair_value(char *const *entries, const char *name)
         for (; entries && *entries; entries++)
                 if (strncmp(*entries, name, n) == 0 && (*entries)[n] == '=')
                         return *entries + n + 1;
-        return NULL;
+        return nullptr;
 }
 
 static void free_watch(struct config_watch *w)
@@ -345,7 +345,7 @@ const char *config_poison_pill_device(const struct config *c)
                         const char *device = config_pair_value(c->fence[i].option, "device");
                         return device ? device : c->arbiter.device;
                 }
-        return NULL;
+        return nullptr;
 }
 
 bool config_can_fence(const struct config *c, int node)
@@ -418,12 +418,12 @@ static struct config *build_and_validate(struct config_tree *t, const char *path
         config_report_errors(t, on_error, user);
         if (t->error_count) {
                 config_free(c);
-                c = NULL;
+                c = nullptr;
         } else {
                 config_assign_check_ids(c);
                 config_compute_digests(c);
                 c->warnings = t->warnings;
-                t->warnings = NULL;
+                t->warnings = nullptr;
         }
         config_tree_destroy(t);
         return c;
@@ -442,11 +442,11 @@ struct config *config_load_lenient(const char *path, config_error_fn *on_error, 
 {
         struct config *c = config_load(path, on_error, user);
 
-        *ret_good = c != NULL;
+        *ret_good = c != nullptr;
         if (c)
                 return c;
         config_set_strict(false);
-        c = config_load(path, NULL, NULL);
+        c = config_load(path, nullptr, nullptr);
         config_set_strict(true);
         return c;
 }

@@ -32,7 +32,7 @@ bool fence_agent_is_bmc(const char *program)
 
 const char *fence_agent_plugin(const char *program)
 {
-        return text_starts_with(program, "stonith:") ? program + strlen("stonith:") : NULL;
+        return text_starts_with(program, "stonith:") ? program + strlen("stonith:") : nullptr;
 }
 
 bool fence_plugin_name_is_valid(const char *plugin)

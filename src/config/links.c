@@ -13,7 +13,7 @@
 static struct config_link *add_link(struct config *c, size_t *wanted, enum link_type kind, size_t number)
 {
         if ((*wanted)++ >= LINKS_MAX)
-                return NULL;
+                return nullptr;
         struct config_link *l = &c->link[c->link_count++];
         *l = (struct config_link){.type = kind, .number = (int)number};
         return l;
@@ -94,7 +94,7 @@ static const struct config_serial *find_serial_line(const struct config *c, size
         for (size_t k = 0; k < n->serial_count; k++)
                 if (n->serial[k].peer == (int)other && number-- == 0)
                         return &n->serial[k];
-        return NULL;
+        return nullptr;
 }
 
 /* Adds the serial links. A serial line connects only one pair of nodes, so the i-th lines of all pairs can
@@ -113,7 +113,7 @@ static void add_serial_links(struct config *c, size_t *wanted)
                                         connect_link_peers(&link, n, m);
                                         found = true;
                                 }
-                struct config_link *l = found ? add_link(c, wanted, LINK_SERIAL, (size_t)i) : NULL;
+                struct config_link *l = found ? add_link(c, wanted, LINK_SERIAL, (size_t)i) : nullptr;
                 if (l)
                         *l = link;
         }
@@ -155,7 +155,7 @@ const struct ip *config_link_ip(const struct config *c, int link, int node)
 
         if (kind == LINK_SERIAL || kind == LINK_DISK ||
             (size_t)c->link[link].number >= count_link_addresses(n, kind))
-                return NULL;
+                return nullptr;
         const struct ip *list = kind == LINK_UDP         ? n->address
                                 : kind == LINK_MULTICAST ? n->multicast
                                                          : n->broadcast;
@@ -215,7 +215,7 @@ const char *config_link_name(const struct config *c, int link, int self, int nod
         case LINK_MULTICAST: snprintf(name, LINK_NAME_SIZE, "mcast %.40s", text); break;
         case LINK_BROADCAST: snprintf(name, LINK_NAME_SIZE, "bcast %.40s", text); break;
         case LINK_SERIAL:
-                s = self == node ? NULL : config_link_serial(c, link, self, node);
+                s = self == node ? nullptr : config_link_serial(c, link, self, node);
                 snprintf(name, LINK_NAME_SIZE, "serial%s%.40s", s ? " " : "", s ? basename(s->device) : "");
                 break;
         case LINK_DISK: text_copy(name, LINK_NAME_SIZE, "disk"); break;

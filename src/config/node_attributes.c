@@ -68,7 +68,7 @@ static const char *find_attribute_value(char *const *attributes, const struct at
         for (; attributes && *attributes; attributes++)
                 if (strncmp(*attributes, c->name, c->length) == 0 && (*attributes)[c->length] == '=')
                         return *attributes + c->length + 1;
-        return NULL;
+        return nullptr;
 }
 
 static int parse_attributes(const struct config_setting *setting, const struct setting_target *to,
@@ -107,7 +107,7 @@ static int parse_condition_setting(const struct config_setting *setting, const s
                                 why, size,
                                 "compares numbers, but the attribute %.*s of node %s is not a number; give the attribute a numeric value, or compare with = or !=",
                                 (int)c.length, c.name, to->config->node[i].name);
-                known |= value != NULL;
+                known |= value != nullptr;
         }
         if (!known)
                 return value_reject(
@@ -129,7 +129,7 @@ static bool node_meets_condition(const struct config_node *node, const char *tex
         (void)parse_condition(text, &c);
         const char *value = find_attribute_value(node->attributes, &c);
         if (!c.value || !value)
-                return c.value ? c.accepted_results == (COMPARE_LESS | COMPARE_GREATER) : value != NULL;
+                return c.value ? c.accepted_results == (COMPARE_LESS | COMPARE_GREATER) : value != nullptr;
         if (!c.numeric)
                 return c.accepted_results & (strcmp(value, c.value) == 0 ? COMPARE_EQUAL : COMPARE_LESS);
         return parse_number(value, &have) && parse_number(c.value, &want) &&
@@ -191,7 +191,7 @@ void config_apply_node_conditions(struct config_tree *t, const struct config_ent
 {
         if (!config_selects_by_attributes(section))
                 return;
-        bool listed = config_entry_find(section, "nodes") != NULL;
+        bool listed = config_entry_find(section, "nodes") != nullptr;
         for (size_t i = 0; !listed && i < c->node_count; i++)
                 g->node[g->node_count++] = (uint8_t)i;
         if (g->preference_count && (g->prefer || !listed))

@@ -50,7 +50,7 @@ static int parse_interface_mapping(const struct config_setting *setting, const s
                                    const char *text, char *why, size_t size)
 {
         char ***list = SETTING_FIELD(char **, setting, to), name[2 * IFNAMSIZ];
-        char *own = text_copy(name, sizeof(name), text) ? strchr(name, '=') : NULL;
+        char *own = text_copy(name, sizeof(name), text) ? strchr(name, '=') : nullptr;
 
         if (own)
                 *own++ = '\0';
@@ -99,7 +99,7 @@ static void map_check_interfaces(const struct config_node *n, struct config_chec
         for (struct config_check *k = check; count > 0; k++, count--) {
                 const char *own = k->type == CHECK_INTERFACE
                                           ? config_pair_value(n->interfaces, k->interface.device)
-                                          : NULL;
+                                          : nullptr;
                 if (!own)
                         continue;
                 free(k->interface.device);

@@ -84,7 +84,7 @@ static inline bool resource_kind_uses_drbd(enum resource_type_id kind)
 /* Returns the settings of a director, or NULL for a resource of another type. */
 static inline struct config_director *config_director_of(const struct config_resource *r)
 {
-        return r->kind == RESOURCE_DIRECTOR ? r->director : NULL;
+        return r->kind == RESOURCE_DIRECTOR ? r->director : nullptr;
 }
 
 /* The following functions return the settings of one type, and never NULL. For a resource of another type,

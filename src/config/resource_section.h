@@ -12,19 +12,26 @@
 /* Defines a schema row for a duration setting of at least one second. The setting is marked as added after
  * the first release, so its default value does not change the configuration digest. */
 #define DURATION_SETTING(section, word, field, longest, normal, text)                                        \
-        {                                                                                                    \
-                section, word, &value_type_span, .offset = RESOURCE_FIELD(field), .min = SECOND,             \
-                                                 .max = (longest), .default_value = (normal),                \
-                                                 .original_default = "", .help = (text)                      \
-        }
+        {section,                                                                                            \
+         word,                                                                                               \
+         &value_type_span,                                                                                   \
+         .offset = RESOURCE_FIELD(field),                                                                    \
+         .min = SECOND,                                                                                      \
+         .max = (longest),                                                                                   \
+         .default_value = (normal),                                                                          \
+         .original_default = "",                                                                             \
+         .help = (text)}
 
 /* Defines a schema row for an optional setting. The setting is marked as added after the first release, so
  * its default value does not change the configuration digest. */
 #define OPTIONAL_SETTING(section, word, type, field, normal, ...)                                            \
-        {                                                                                                    \
-                section, word, &(type), .offset = RESOURCE_FIELD(field), .default_value = (normal),          \
-                                        .original_default = "", __VA_ARGS__                                  \
-        }
+        {section,                                                                                            \
+         word,                                                                                               \
+         &(type),                                                                                            \
+         .offset = RESOURCE_FIELD(field),                                                                    \
+         .default_value = (normal),                                                                          \
+         .original_default = "",                                                                             \
+         __VA_ARGS__}
 
 /* The settings of the types whose resources can be independent of their group (resource.h). */
 #define INDEPENDENCE_SETTINGS(section)                                                                       \
@@ -49,11 +56,14 @@
                  .max = HOUR,                                                                                \
                  .default_value = "60s",                                                                     \
                  .help = "timeout for starting"},                                                            \
-        {                                                                                                    \
-                section, "stop-timeout", &value_type_span,                                                   \
-                        .offset = RESOURCE_FIELD(stop_timeout), .min = 10 * MS, .max = HOUR,                 \
-                        .default_value = "60s", .help = "timeout for stopping"                               \
-        }
+                {section,                                                                                    \
+                 "stop-timeout",                                                                             \
+                 &value_type_span,                                                                           \
+                 .offset = RESOURCE_FIELD(stop_timeout),                                                     \
+                 .min = 10 * MS,                                                                             \
+                 .max = HOUR,                                                                                \
+                 .default_value = "60s",                                                                     \
+                 .help = "timeout for stopping"}
 
 /* Parses a section title that is an IP address without a prefix length, and names the resource after its
  * canonical form. Records an error and returns false if the title is invalid. */

@@ -28,7 +28,7 @@ char ***config_resource_string_list(struct config_resource *r, size_t i)
 {
         size_t offset = i < RESOURCE_STRING_LISTS_MAX ? resource_type_of(r)->list_offsets[i] : 0;
 
-        return offset ? (char ***)((char *)r + offset) : NULL;
+        return offset ? (char ***)((char *)r + offset) : nullptr;
 }
 
 void config_resource_free(struct config_resource *r)

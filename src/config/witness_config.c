@@ -14,7 +14,7 @@ static const char *require_single_value(struct config_tree *t, const struct conf
         if (e->value_count != 1)
                 config_error(t, e->place, "%s requires exactly one value, but has %zu values", e->keyword,
                              e->value_count);
-        return e->value_count == 1 ? e->value[0].text : NULL;
+        return e->value_count == 1 ? e->value[0].text : nullptr;
 }
 
 static void parse_port(struct config_tree *t, const struct config_entry *e, struct witness_config *c)
@@ -47,7 +47,7 @@ static void parse_addresses(struct config_tree *t, const struct config_entry *e,
 /* Returns the path of the cluster's key file, or NULL. */
 static const char *find_key_path(struct config_tree *t, const struct config_entry *cluster)
 {
-        const struct config_entry *key = NULL;
+        const struct config_entry *key = nullptr;
 
         for (size_t i = 0; i < cluster->child_count; i++) {
                 const struct config_entry *e = cluster->child[i];
@@ -61,7 +61,7 @@ static const char *find_key_path(struct config_tree *t, const struct config_entr
                 else
                         key = e;
         }
-        return key ? require_single_value(t, key) : NULL;
+        return key ? require_single_value(t, key) : nullptr;
 }
 
 static void parse_cluster_section(struct config_tree *t, const struct config_entry *e,
@@ -129,7 +129,7 @@ int witness_config_load(const char *path, struct witness_config *ret_config, con
         struct config_tree t;
 
         *ret_config = (struct witness_config){.port = WITNESS_PORT};
-        config_tree_init(&t, NULL);
+        config_tree_init(&t, nullptr);
         config_tree_parse_file(&t, path);
         if (!t.incomplete)
                 build_witness_config(&t, ret_config);

@@ -25,7 +25,8 @@ static struct {
 
 void data_kill_blocking_sessions(struct data_context *d)
 {
-        unsigned ended = d->engine->kill_blocking_sessions == NULL ? 0 : d->engine->kill_blocking_sessions(d);
+        unsigned ended =
+                d->engine->kill_blocking_sessions == nullptr ? 0 : d->engine->kill_blocking_sessions(d);
 
         if (ended > 0)
                 data_log_event(d, "ended %u client session%s that %s the promotion of this replica", ended,

@@ -31,7 +31,7 @@ bool data_disk_is_nearly_full(const char *data, const char *log, bool was)
 
         if (is_free_space_below(data, wanted))
                 return true;
-        return log != NULL && is_free_space_below(PATH_FORMAT("%s/%s", data, log), wanted);
+        return log != nullptr && is_free_space_below(PATH_FORMAT("%s/%s", data, log), wanted);
 }
 
 bool data_disk_is_full(const char *path)
@@ -81,10 +81,10 @@ void data_disk_warn_of_kept_copies(struct data_context *d)
         /* The measurement can take seconds, so it waits for a server that is settled in its role. */
         if (data_now_ms() >= next_check && d->observed.role == d->previous.role && !d->promoting &&
             (d->observed.role == DATA_ROLE_PRIMARY) == (d->desired.goal == DATA_GOAL_PRIMARY) &&
-            realpath(d->settings.data, data) != NULL) {
+            realpath(d->settings.data, data) != nullptr) {
                 next_check = data_now_ms() + KEPT_COPIES_INTERVAL_MS;
-                (void)glob(PATH_FORMAT("%s/.haven/kept-*", data), 0, NULL, &kept);
-                (void)glob(PATH_FORMAT("%s.haven-old*", data), GLOB_APPEND, NULL, &kept);
+                (void)glob(PATH_FORMAT("%s/.haven/kept-*", data), 0, nullptr, &kept);
+                (void)glob(PATH_FORMAT("%s.haven-old*", data), GLOB_APPEND, nullptr, &kept);
                 if (kept.gl_pathc != count)
                         describe_kept_copies(&kept, text);
                 count = kept.gl_pathc;

@@ -122,8 +122,8 @@ void data_disk_speed_update(struct data_context *d)
 {
         bool serves = d->observed.role == DATA_ROLE_PRIMARY || d->observed.role == DATA_ROLE_REPLICA;
 
-        if (meter.samples == NULL) {
-                void *shared = mmap(NULL, sizeof(struct samples), PROT_READ | PROT_WRITE,
+        if (meter.samples == nullptr) {
+                void *shared = mmap(nullptr, sizeof(struct samples), PROT_READ | PROT_WRITE,
                                     MAP_SHARED | MAP_ANONYMOUS, -1, 0);
                 if (shared == MAP_FAILED)
                         return;
@@ -132,7 +132,7 @@ void data_disk_speed_update(struct data_context *d)
         }
         if (meter.child > 0 && !serves)
                 kill(meter.child, SIGKILL);
-        if (meter.child > 0 && waitpid(meter.child, NULL, WNOHANG) != 0)
+        if (meter.child > 0 && waitpid(meter.child, nullptr, WNOHANG) != 0)
                 meter.child = 0;
         if (meter.child <= 0 && serves && data_now_ms() >= meter.next_start) {
                 meter.next_start = data_now_ms() + RESTART_DELAY_MS;

@@ -218,7 +218,8 @@ void data_note_marking_withheld(struct data_context *d);
 /* Starts a background child process (a job), whose output is collected in d->job.output_tail. `argv[0]` must
  * be an absolute path. `environment` lists additional "NAME=VALUE" entries and may be NULL. Returns 0 or a
  * negative errno; -EBUSY means that a job is already running. */
-[[nodiscard]] int data_job_start(struct data_context *d, const char *name, char *const argv[], char *const environment[]);
+[[nodiscard]] int data_job_start(struct data_context *d, const char *name, char *const argv[],
+                                 char *const environment[]);
 /* Like data_job_start(), but returns DATA_STEP_PENDING, or DATA_STEP_FAILED with the status text set. */
 enum data_step_result data_job_start_step(struct data_context *d, const char *name, char *const argv[],
                                           char *const environment[]);
@@ -235,7 +236,7 @@ void data_job_clear(struct data_context *d);
 /* These functions start and terminate the second background child process, d->side_job. data_side_job_start()
  * returns 0 or a negative errno. data_side_job_terminate() does not wait for the job to exit. */
 [[nodiscard]] int data_side_job_start(struct data_context *d, const char *name, char *const argv[],
-                        char *const environment[]);
+                                      char *const environment[]);
 void data_side_job_terminate(struct data_context *d);
 
 /* Starts the server's systemd unit (package/unit.h). Returns DATA_STEP_NEXT if there is none, or if it is ready. The

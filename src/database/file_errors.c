@@ -28,7 +28,7 @@ bool data_file_note_error(const char *path, ssize_t result)
 
 const char *data_file_error(void)
 {
-        return message[0] != '\0' ? message : NULL;
+        return message[0] != '\0' ? message : nullptr;
 }
 
 void data_file_recheck(void)

@@ -61,10 +61,10 @@ static struct {
 static int open_any_file(int parent, const char *directory, int depth)
 {
         int at = openat(parent, directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC), fd = -1;
-        auto_closedir DIR *dir = at == -1 ? NULL : fdopendir(at);
+        auto_closedir DIR *dir = at == -1 ? nullptr : fdopendir(at);
         struct stat st;
 
-        if (dir == NULL)
+        if (dir == nullptr)
                 return -1;
         for (const struct dirent *e; fd == -1 && (e = directory_next(dir));) {
                 if (e->d_name[0] == '.' || fstatat(at, e->d_name, &st, 0) == -1)
@@ -121,7 +121,7 @@ static int run_probe(const void *user)
         while (!d->engine->probe(d, detector.result))
                 usleep(PROBE_RETRY_US);
         data_hang_probe_disk(d->settings.data, 0);
-        if (d->engine->log_directory != NULL)
+        if (d->engine->log_directory != nullptr)
                 data_hang_probe_disk(PATH_FORMAT("%s/%s", d->settings.data, d->engine->log_directory), 0);
         return EXIT_SUCCESS;
 }
@@ -136,9 +136,9 @@ static void reset_if_server_pid_changed(struct data_context *d, uint64_t now)
         if (detector.probe != 0)
                 kill(detector.probe, SIGKILL);
         /* The result of that probe must not be taken for the next server's. */
-        if (detector.result != NULL)
+        if (detector.result != nullptr)
                 munmap(detector.result, DATA_WARNING_SIZE);
-        detector.result = NULL;
+        detector.result = nullptr;
         detector.server = d->inspection.pid;
         detector.pidfd = detector.server <= 0 ? -1 : (int)syscall(SYS_pidfd_open, detector.server, 0);
         detector.probed = detector.counted = now;
@@ -150,10 +150,10 @@ static void reset_if_server_pid_changed(struct data_context *d, uint64_t now)
 
 static void collect_probe_result(void)
 {
-        if (detector.probe == 0 || waitpid(detector.probe, NULL, WNOHANG) == 0)
+        if (detector.probe == 0 || waitpid(detector.probe, nullptr, WNOHANG) == 0)
                 return;
         detector.probe = 0;
-        text_copy(detector.error, sizeof(detector.error), detector.result == NULL ? "" : detector.result);
+        text_copy(detector.error, sizeof(detector.error), detector.result == nullptr ? "" : detector.result);
         text_trim_partial_utf8(detector.error);
         text_sanitize(detector.error);
 }
@@ -167,8 +167,8 @@ static void start_probe_if_due(struct data_context *d, uint64_t now)
         if (detector.probe != 0 || (!serves && d->unresponsive_ms < SLOW_START_MS) || detector.server <= 0 ||
             now < detector.probed + (suspect ? STALL_THRESHOLD_MS : PROBE_INTERVAL_MS))
                 return;
-        if (detector.result == NULL) {
-                void *shared = mmap(NULL, DATA_WARNING_SIZE, PROT_READ | PROT_WRITE,
+        if (detector.result == nullptr) {
+                void *shared = mmap(nullptr, DATA_WARNING_SIZE, PROT_READ | PROT_WRITE,
                                     MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 
                 if (shared == MAP_FAILED)
@@ -207,7 +207,7 @@ void data_hang_detect(struct data_context *d)
 {
         uint64_t now = data_now_ms();
 
-        if (d->engine->probe == NULL)
+        if (d->engine->probe == nullptr)
                 return;
         reset_if_server_pid_changed(d, now);
         collect_probe_result();
@@ -251,7 +251,7 @@ static void kill_children(pid_t parent)
 {
         auto_free pid_t *children = proc_read_children(parent);
 
-        for (const pid_t *child = children; child != NULL && *child != 0; child++)
+        for (const pid_t *child = children; child != nullptr && *child != 0; child++)
                 kill(*child, SIGKILL);
 }
 
@@ -266,10 +266,10 @@ void data_hang_kill_if_requested(struct data_context *d)
                 return;
         /* Suspend the server first. It can then neither start new children nor reap old ones, whose process
          * IDs could be reused before they are killed. */
-        if (syscall(SYS_pidfd_send_signal, detector.pidfd, SIGSTOP, NULL, 0) == -1)
+        if (syscall(SYS_pidfd_send_signal, detector.pidfd, SIGSTOP, nullptr, 0) == -1)
                 return;
         kill_children(detector.server);
-        syscall(SYS_pidfd_send_signal, detector.pidfd, SIGKILL, NULL, 0);
+        syscall(SYS_pidfd_send_signal, detector.pidfd, SIGKILL, nullptr, 0);
         (void)poll(&end, 1, EXIT_WAIT_MS);
         data_set_status(d, "killed the server (process %d), because it did not respond",
                         (int)detector.server);

@@ -33,8 +33,8 @@
 #define PRIMARY_RETRY_DELAY_MAX_MS 2000
 #define REPORT_INTERVAL_MS         1000
 
-static void __attribute__((format(printf, 2, 0)))
-format_sanitized(char to[static DATA_TEXT_SIZE], const char *format, va_list args)
+static void __attribute__((format(printf, 2, 0))) format_sanitized(char to[static DATA_TEXT_SIZE],
+                                                                   const char *format, va_list args)
 {
         text_sanitize(text_abridge_vformat(to, DATA_TEXT_SIZE, format, args));
 }
@@ -181,7 +181,7 @@ static void end_client_sessions_if_requested(struct data_context *d)
 
         done &= d->desired.evict;
         if (done || !d->desired.evict || d->observed.role != DATA_ROLE_PRIMARY ||
-            d->engine->end_client_sessions == NULL)
+            d->engine->end_client_sessions == nullptr)
                 return;
         done = true;
         unsigned ended = d->engine->end_client_sessions(d);
@@ -293,7 +293,7 @@ static void adopt_lineage(struct data_context *d)
  * with this node's state file. */
 static void validate_local_data(struct data_context *d)
 {
-        if (data_file_error() != NULL)
+        if (data_file_error() != nullptr)
                 d->observed.data = d->persistent.unproven ? DATA_REPLICA_STALE : DATA_REPLICA_UNKNOWN;
         d->empty = d->observed.data == DATA_REPLICA_EMPTY;
         if (d->observed.data == DATA_REPLICA_UNVERIFIED)
@@ -321,7 +321,7 @@ static void update_data_marker_file(struct data_context *d)
         bool newer = epoch_compare(w->epoch, d->persistent.epoch) > 0 ||
                      (epoch_equal(w->epoch, d->persistent.epoch) && w->serial > d->persistent.serial);
 
-        if (!d->has_desired || d->empty || data_file_error() != NULL ||
+        if (!d->has_desired || d->empty || data_file_error() != nullptr ||
             d->observed.data < DATA_REPLICA_UNVERIFIED ||
             (d->persistent.suspect && d->settings.disk[0] != '\0'))
                 return;
@@ -466,8 +466,8 @@ static enum data_step_result step_toward_goal(struct data_context *d)
                 return DATA_STEP_DONE;
         }
         /* A server that may accept writes must still be managed or demoted. */
-        if (data_file_error() != NULL && w->goal != DATA_GOAL_DOWN && d->observed.role != DATA_ROLE_PRIMARY &&
-            !d->promoting) {
+        if (data_file_error() != nullptr && w->goal != DATA_GOAL_DOWN &&
+            d->observed.role != DATA_ROLE_PRIMARY && !d->promoting) {
                 data_set_status(d, "%s", data_file_error());
                 return d->observed.role == DATA_ROLE_DOWN ? DATA_STEP_FAILED : DATA_STEP_PENDING;
         }
@@ -557,7 +557,7 @@ static bool must_abandon_promotion(const struct data_context *d, const struct da
 
 static bool can_fetch_from_replica(const struct data_context *d)
 {
-        return d->engine->operations != NULL && d->engine->operations->is_settled != NULL &&
+        return d->engine->operations != nullptr && d->engine->operations->is_settled != nullptr &&
                d->desired.goal == DATA_GOAL_REPLICA;
 }
 
@@ -616,7 +616,7 @@ uint32_t data_run_iteration(struct data_context *d)
         enum data_step_result step = data_operation_step(d, step_toward_goal);
         if (step == DATA_STEP_FAILED)
                 d->observed.role = DATA_ROLE_FAILED;
-        if (data_file_error() != NULL)
+        if (data_file_error() != nullptr)
                 data_set_warning(d, DATA_WARN_CANNOT_BE_PRIMARY, data_file_error());
         data_hang_set_status(d);
         send_observed_state(d);

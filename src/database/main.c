@@ -87,7 +87,7 @@ static bool receive_message(struct data_decoded_message *read, enum data_message
                 *ret_message = DATA_MESSAGE_REQUEST;
                 return true;
         }
-        *ret_message = data_message_decode(context.settings.cluster[0] == '\0' ? NULL : &context.settings,
+        *ret_message = data_message_decode(context.settings.cluster[0] == '\0' ? nullptr : &context.settings,
                                            text, (size_t)n, read);
         return true;
 }
@@ -96,11 +96,11 @@ static bool receive_message(struct data_decoded_message *read, enum data_message
 static const struct passwd *find_user(const char *name)
 {
         auto_fclose FILE *file = file_open_stream("/etc/passwd");
-        const struct passwd *entry = NULL;
+        const struct passwd *entry = nullptr;
 
-        while (file != NULL && (entry = fgetpwent(file)) != NULL && strcmp(entry->pw_name, name) != 0)
+        while (file != nullptr && (entry = fgetpwent(file)) != nullptr && strcmp(entry->pw_name, name) != 0)
                 ;
-        return entry != NULL ? entry : getpwnam(name);
+        return entry != nullptr ? entry : getpwnam(name);
 }
 
 /* Creates the directory of the state file, accessible only to the database user. The parent directory gets
@@ -139,7 +139,7 @@ static void switch_to_user(const char *name, const char *engine)
 {
         const struct passwd *user = find_user(name);
 
-        if (user == NULL)
+        if (user == nullptr)
                 exit_with_error(
                         "user %s does not exist; install the database server's package, or correct the setting 'user'",
                         name);
@@ -176,8 +176,8 @@ static void load_engine(const char *name)
         void *object = dlopen(PATH_FORMAT("%s/haven-data-%s.so", data_program_directory(), name),
                               RTLD_NOW | RTLD_LOCAL);
 
-        context.engine = object == NULL ? NULL : dlsym(object, "data_engine");
-        if (context.engine == NULL)
+        context.engine = object == nullptr ? nullptr : dlsym(object, "data_engine");
+        if (context.engine == nullptr)
                 exit_with_error(
                         "cannot load haven's support module for %s: %s; check that the module and the database's client library are installed",
                         name, dlerror());
@@ -247,7 +247,7 @@ static int open_signalfd(void)
 
         sigemptyset(&set);
         sigaddset(&set, SIGCHLD);
-        sigprocmask(SIG_BLOCK, &set, NULL);
+        sigprocmask(SIG_BLOCK, &set, nullptr);
         return signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
 }
 
@@ -296,7 +296,7 @@ static int run_config_check(const char *engine)
         size_t n = fread(text, 1, sizeof(text), stdin);
 
         check_mode = true;
-        if (data_message_decode(NULL, text, n, &given) != DATA_MESSAGE_SETTINGS)
+        if (data_message_decode(nullptr, text, n, &given) != DATA_MESSAGE_SETTINGS)
                 exit_with_error(
                         "haven-data: cannot start, because havend passed no valid settings on standard input");
         context.settings = given.settings;
@@ -304,7 +304,7 @@ static int run_config_check(const char *engine)
         switch_to_user(context.settings.user, engine);
         umask(077);
         load_engine(engine);
-        if (context.engine->check_config != NULL)
+        if (context.engine->check_config != nullptr)
                 context.engine->check_config(&context);
         data_trial_run(&context);
         return EXIT_SUCCESS;

@@ -109,14 +109,14 @@ static const char *find_refusal_reason(const struct data_context *d,
         enum data_operation operation = call->operation;
 
         if (operation == DATA_OP_RESUME)
-                return NULL;
+                return nullptr;
         if (d->replay_target != 0 && operation != DATA_OP_REPLAY)
                 return "replay is stopped at a point in time on this replica; run 'haven database resume GROUP NODE' first";
         if (operation == DATA_OP_ADOPT && !call->accept_loss)
                 return "'adopt' discards any writes that are newer than this node's data; to confirm, set accept_loss to true in the API request";
         if (operation == DATA_OP_ADOPT)
                 return w->goal == DATA_GOAL_DOWN
-                               ? NULL
+                               ? nullptr
                                : "the group is not stopped; run 'haven stop --wait GROUP' before you restore the data";
         if (w->goal == DATA_GOAL_DOWN)
                 return "the group is stopped; start it with 'haven start GROUP' first";
@@ -127,13 +127,13 @@ static const char *find_refusal_reason(const struct data_context *d,
                 return "this node is the primary; choose a replica, or move the group to another node first";
         if (operation == DATA_OP_REPLAY)
                 return d->desired.delay != 0
-                               ? NULL
+                               ? nullptr
                                : "this replica is not delayed; choose a node that the setting 'delay' names";
         if (operation != DATA_OP_CHECK_RESTART && !data_should_replicate_from_peer(d))
                 return "the group has no primary; 'haven explain GROUP' shows why";
         if (operation == DATA_OP_PAUSE)
                 return data_replay_is_applying(replay) || data_pause_blocks_replication()
-                               ? NULL
+                               ? nullptr
                                : "this node is not replicating, so there is no replay to pause";
         if (w->alone)
                 return "maintenance mode is on; end it first, as 'haven status' describes";
@@ -141,7 +141,7 @@ static const char *find_refusal_reason(const struct data_context *d,
                 return "replay is paused on this replica; run 'haven database resume GROUP' first";
         if (operation == DATA_OP_REBUILD && call->delayed && !call->accept_loss)
                 return "this delayed replica might still have data that was deleted on the primary, and a rebuild would discard that data; to rebuild anyway, add --accept-loss";
-        return NULL;
+        return nullptr;
 }
 
 static bool begin_replay(struct data_context *d, uint32_t target)
@@ -149,13 +149,13 @@ static bool begin_replay(struct data_context *d, uint32_t target)
         char text[DATA_TIME_TEXT_SIZE];
 
         data_target_format(target, text);
-        if (target == 0 || (int64_t)target > (int64_t)time(NULL))
+        if (target == 0 || (int64_t)target > (int64_t)time(nullptr))
                 return data_fail(d, "cannot replay until %s; give a time in the recent past", text);
         if (d->replay_target == 0 &&
             (d->observed.role != DATA_ROLE_REPLICA || d->inspection.unresponsive || data_job_is_running(d)))
                 return data_fail(d, "the replica is not ready; see 'haven database status GROUP'");
         const char *why = d->engine->operations->check_target(d, target);
-        if (why != NULL)
+        if (why != nullptr)
                 return data_fail(d, "cannot replay until %s: %s", text, why);
         if (!data_target_set(d, target))
                 return false;
@@ -171,13 +171,13 @@ static bool start_operation(struct data_context *d, const struct data_operation_
         const struct data_operations *engine = d->engine->operations;
         bool unused;
 
-        if (engine == NULL)
+        if (engine == nullptr)
                 return d->engine->begin_operation(d, call);
         const char *why = find_refusal_reason(d, call, replay);
         if (is_disruptive_op_running() && !current_op.acted && call->operation != report.operation)
                 return data_fail(d, "the operation '%s' is still running; wait until it has finished",
                                  data_operation_name(report.operation));
-        if (why != NULL)
+        if (why != nullptr)
                 return data_fail(d, "%s", why);
         switch (call->operation) {
         case DATA_OP_RESUME: data_target_release(d); return data_pause_end(d);
@@ -308,7 +308,7 @@ static const char *find_cancel_reason(const struct data_context *d)
 {
         if (is_operation_running(DATA_OP_ADOPT))
                 return d->desired.goal == DATA_GOAL_DOWN
-                               ? NULL
+                               ? nullptr
                                : "the operation was canceled, because the group was started before the data was ready";
         if (d->desired.goal != DATA_GOAL_REPLICA)
                 return d->desired.goal == DATA_GOAL_PRIMARY
@@ -318,7 +318,7 @@ static const char *find_cancel_reason(const struct data_context *d)
                 return "the operation was canceled, because the server's unit was stopped";
         if (!current_op.acted && primary_has_changed(d))
                 return "the operation was canceled, because the primary failed or changed";
-        return NULL;
+        return nullptr;
 }
 
 /* Takes one step of a restart or a rebuild. Returns DATA_STEP_DONE if the caller should also take the main
@@ -422,7 +422,7 @@ static enum data_step_result run_operation_step(struct data_context *d,
 {
         if (!is_disruptive_op_running())
                 return step_or_stop_for_upgrade(d, usual_step);
-        if (find_cancel_reason(d) != NULL) {
+        if (find_cancel_reason(d) != nullptr) {
                 abort_operation(d, find_cancel_reason(d));
                 return usual_step(d);
         }
@@ -489,7 +489,7 @@ enum data_step_result data_operation_step(struct data_context *d,
 
         if (!d->has_desired)
                 return usual_step(d);
-        if (engine == NULL)
+        if (engine == nullptr)
                 return step_beside_operation(d, usual_step);
         enum data_replay_state replay = engine->get_replay_state(d);
         if (d->replay_target == 0)

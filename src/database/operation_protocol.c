@@ -20,7 +20,7 @@ const char *data_operation_name(enum data_operation operation)
 
 enum data_operation data_operation_from_name(const char *name)
 {
-        int index = name == NULL ? -1 : text_index(name, operation_names, DATA_OP_COUNT);
+        int index = name == nullptr ? -1 : text_index(name, operation_names, DATA_OP_COUNT);
 
         return index < 0 ? DATA_OP_COUNT : (enum data_operation)index;
 }
@@ -59,8 +59,8 @@ static void map_report(struct json_map map, struct data_operation_report *report
 static json_t *parse_json_with_prefix(const char *text, size_t n, const char *prefix)
 {
         if (n < strlen(prefix) || memcmp(text, prefix, strlen(prefix)) != 0)
-                return NULL;
-        return json_loadb(text, n, JSON_REJECT_DUPLICATES, NULL);
+                return nullptr;
+        return json_loadb(text, n, JSON_REJECT_DUPLICATES, nullptr);
 }
 
 size_t data_request_encode(const struct data_operation_request *call, char *text, size_t size)

@@ -87,18 +87,18 @@ static int load_json_file(const char *path, json_t **ret_json)
         char text[FILE_SIZE_MAX];
         ssize_t n = file_read(path, text, sizeof(text));
 
-        *ret_json = NULL;
+        *ret_json = nullptr;
         if (n < 0)
                 return n == -ENOENT ? 0 : (int)n;
-        *ret_json = json_loadb(text, (size_t)n, JSON_REJECT_DUPLICATES, NULL);
-        return *ret_json == NULL ? -EBADMSG : 0;
+        *ret_json = json_loadb(text, (size_t)n, JSON_REJECT_DUPLICATES, nullptr);
+        return *ret_json == nullptr ? -EBADMSG : 0;
 }
 
 /* With `reserve`, the file can also be replaced while its disk is full. */
 static int save_json_file(const char *path, json_t *json, bool reserve)
 {
         char text[FILE_SIZE_MAX];
-        size_t n = json == NULL ? 0 : json_dumpb(json, text, sizeof(text), JSON_INDENT(1));
+        size_t n = json == nullptr ? 0 : json_dumpb(json, text, sizeof(text), JSON_INDENT(1));
 
         json_decref(json);
         if (n == 0 || n > sizeof(text))
@@ -116,11 +116,11 @@ char *data_state_path(const struct data_settings *s, const char *name, char *to,
 int data_state_load(const struct data_settings *s, struct data_persistent_state *ret_memory)
 {
         struct data_persistent_state m = {0};
-        json_auto_t *json = NULL;
+        json_auto_t *json = nullptr;
         int r = load_json_file(s->memory, &json);
 
         *ret_memory = m;
-        if (json == NULL)
+        if (json == nullptr)
                 return r;
         bool valid = map_state(json_map_reader(json), &m);
         if (!json_has_string(json, "data", s->data))
@@ -134,10 +134,10 @@ int data_state_load(const struct data_settings *s, struct data_persistent_state 
 
 int data_state_identify(const char *path, struct data_settings *ret_settings)
 {
-        json_auto_t *json = NULL;
+        json_auto_t *json = nullptr;
         int r = load_json_file(path, &json);
 
-        if (json == NULL)
+        if (json == nullptr)
                 return r != 0 ? r : -ENOENT;
         struct json_map map = json_map_reader(json);
         ret_settings->self = 0;
@@ -157,10 +157,10 @@ static bool has_matching_state_file(const struct data_settings *s, const char *d
         const char *path = PATH_FORMAT("%s/%s/memory", directory, called);
         char right[2 * DATA_NAME_SIZE];
         struct stat st;
-        json_auto_t *json = NULL;
+        json_auto_t *json = nullptr;
 
         if (lstat(path, &st) == -1 || !S_ISREG(st.st_mode) || load_json_file(path, &json) != 0 ||
-            json == NULL)
+            json == nullptr)
                 return false;
         const char *resource = json_get_string(json, "resource");
         text_format(right, sizeof(right), "%s.%s", s->group, resource);
@@ -212,14 +212,14 @@ enum data_replica_state data_marker_validate(const struct data_settings *s,
                                              const struct data_persistent_state *m)
 {
         struct epoch epoch = {0};
-        json_auto_t *json = NULL;
+        json_auto_t *json = nullptr;
 
         const char *path = PATH_FORMAT("%s/" DATA_MARKER_FILE, s->data);
         int r = load_json_file(path, &json);
         if (r != 0)
                 return !m->unproven && r != -EBADMSG && data_file_note_error(path, r) ? DATA_REPLICA_UNKNOWN
                                                                                       : DATA_REPLICA_STALE;
-        if (json == NULL)
+        if (json == nullptr)
                 return data_state_node_ever_had_data(m) ? DATA_REPLICA_STALE : DATA_REPLICA_UNVERIFIED;
         uint32_t serial = 0;
         bool good = is_for_this_resource(s, json) && map_sync_set(json_map_reader(json), &epoch, &serial) &&
@@ -246,9 +246,9 @@ static int write_marker(const struct data_settings *s, struct epoch epoch, uint3
 void data_marker_reserve_space(const struct data_settings *s)
 {
         const char *path = PATH_FORMAT("%s/" DATA_MARKER_FILE, s->data);
-        json_t *json = NULL;
+        json_t *json = nullptr;
 
-        if (load_json_file(path, &json) == 0 && json != NULL)
+        if (load_json_file(path, &json) == 0 && json != nullptr)
                 (void)save_json_file(path, json, true);
 }
 

@@ -78,7 +78,7 @@ enum data_replica_state data_marker_validate(const struct data_settings *s,
 /* Records that this node is in the synchronous set that want->epoch and want->serial identify. Writes both
  * the marker and the state file, after which the data counts as up to date. Returns 0 or a negative errno. */
 [[nodiscard]] int data_marker_write(const struct data_settings *s, struct data_persistent_state *m,
-                      const struct data_desired_state *want);
+                                    const struct data_desired_state *want);
 /* Reserves the space for the next marker of a disk, so that a promotion needs no free block. A database server needs free
  * space anyway, and its directory gets no second file. */
 void data_marker_reserve_space(const struct data_settings *s);

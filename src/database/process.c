@@ -56,7 +56,7 @@ static void prepare_child(const void *user)
         unsetenv("SSL_CERT_FILE"); /* This is meant only for haven-data's own client library. */
         for (char *e = data_unit_environment(); e[0] != '\0'; e += strlen(e) + 1)
                 putenv(e);
-        for (char *const *e = options->environment; e != NULL && *e != NULL; e++)
+        for (char *const *e = options->environment; e != nullptr && *e != nullptr; e++)
                 putenv(*e);
         /* MariaDB keeps the soft limit if it cannot get as many descriptors as it asks for. */
         if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < OPEN_FILES_MAX) {
@@ -67,7 +67,7 @@ static void prepare_child(const void *user)
         if (options->ends_with_us)
                 prctl(PR_SET_PDEATHSIG, SIGTERM);
         sigemptyset(&none);
-        sigprocmask(SIG_SETMASK, &none, NULL);
+        sigprocmask(SIG_SETMASK, &none, nullptr);
         signal(SIGPIPE, SIG_DFL);
         /* Keep the child from inheriting database connections, on which the client libraries do not set
          * close-on-exec. */
@@ -128,7 +128,7 @@ int data_side_job_start(struct data_context *d, const char *name, char *const ar
 
 bool data_job_has_exited(const struct data_context *d, const char *name)
 {
-        return d->job.pid == 0 && d->job.name != NULL && strcmp(d->job.name, name) == 0;
+        return d->job.pid == 0 && d->job.name != nullptr && strcmp(d->job.name, name) == 0;
 }
 
 static void job_terminate(struct data_job *job)
@@ -203,7 +203,7 @@ bool data_reap_children(struct data_context *d)
         any |= job_reap(&d->side_job);
         /* A server in a unit is not a child of this process. */
         if (d->server.pid == 0 ||
-            (waitpid(d->server.pid, NULL, WNOHANG) != d->server.pid &&
+            (waitpid(d->server.pid, nullptr, WNOHANG) != d->server.pid &&
              poll(&(struct pollfd){.fd = d->server.pidfd, .events = POLLIN}, 1, 0) != 1))
                 return any;
         cleanup_close(&d->server.pidfd);
@@ -215,7 +215,7 @@ off_t data_server_limit_log(const struct data_context *d)
 {
         struct stat st;
 
-        if (d->server.log == NULL || stat(d->server.log, &st) == -1)
+        if (d->server.log == nullptr || stat(d->server.log, &st) == -1)
                 return 0;
         if (st.st_size <= LOG_SIZE_MAX || text_starts_with(d->server.log, "/var/log/"))
                 return st.st_size;

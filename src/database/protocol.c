@@ -56,7 +56,7 @@ int data_epoch_parse(const char *text, struct epoch *ret_epoch)
         struct epoch e;
 
         if (!text_copy(copy, sizeof(copy), text) || !number_parse_u32(strsep(&rest, "."), &e.term) ||
-            rest == NULL || !number_parse_u32(rest, &e.n))
+            rest == nullptr || !number_parse_u32(rest, &e.n))
                 return -EINVAL;
         *ret_epoch = e;
         return 0;
@@ -64,7 +64,7 @@ int data_epoch_parse(const char *text, struct epoch *ret_epoch)
 
 uint8_t data_node_find(const struct data_settings *s, const char *name)
 {
-        for (uint8_t i = 0; s != NULL && name != NULL && name[0] != '\0' && i < DATA_NODES_MAX; i++)
+        for (uint8_t i = 0; s != nullptr && name != nullptr && name[0] != '\0' && i < DATA_NODES_MAX; i++)
                 if (strcmp(s->node[i].name, name) == 0)
                         return i;
         return DATA_NO_NODE;
@@ -80,7 +80,7 @@ struct codec {
 
 static void reject(const struct codec *c, const char *key, const char *what)
 {
-        if (c->decoded != NULL && c->decoded->error[0] == '\0')
+        if (c->decoded != nullptr && c->decoded->error[0] == '\0')
                 text_format(c->decoded->error, sizeof(c->decoded->error), "'%s' %s", key, what);
 }
 
@@ -89,13 +89,13 @@ static const json_t *get_field(const struct codec *c, const char *key)
 {
         const json_t *json = json_object_get(c->map.json, key);
 
-        return json_is_null(json) ? NULL : json;
+        return json_is_null(json) ? nullptr : json;
 }
 
 /* Guards a member that is read if it is present, and written under a condition. */
 static bool has_field(const struct codec *c, const char *key, bool is_written)
 {
-        return c->map.reading ? get_field(c, key) != NULL : is_written;
+        return c->map.reading ? get_field(c, key) != nullptr : is_written;
 }
 
 static struct codec nested_codec(const struct codec *c, struct json_map map)
@@ -108,7 +108,7 @@ static void map_string(const struct codec *c, const char *key, char *text, size_
         const json_t *json = get_field(c, key);
 
         json_map_text(c->map, key, text, size);
-        if (json != NULL && !json_is_string(json))
+        if (json != nullptr && !json_is_string(json))
                 reject(c, key, "is not a string");
         else if (json_string_length(json) >= size)
                 reject(c, key, "is too long");
@@ -144,7 +144,7 @@ static void validate_number(const struct codec *c, const char *key, json_int_t m
 {
         const json_t *json = get_field(c, key);
 
-        if (json != NULL &&
+        if (json != nullptr &&
             (!json_is_integer(json) || json_integer_value(json) < 0 || json_integer_value(json) > maximum))
                 reject(c, key, "must be set to a non-negative integer within its allowed range");
 }
@@ -168,7 +168,8 @@ static void map_epoch(const struct codec *c, const char *key, struct epoch *epoc
                 json_map_write(c->map, key,
                                epoch_is_none(*epoch) ? json_null()
                                                      : json_string(data_epoch_format(*epoch, text)));
-        else if (get_field(c, key) != NULL && data_epoch_parse(json_get_string(c->map.json, key), epoch) != 0)
+        else if (get_field(c, key) != nullptr &&
+                 data_epoch_parse(json_get_string(c->map.json, key), epoch) != 0)
                 reject(c, key, "must be set to two integers joined by a dot, such as 3.1");
 }
 
@@ -186,7 +187,7 @@ static void map_nodes(const struct codec *c, const char *key, uint64_t *mask, en
                 return;
         }
         const json_t *names = get_field(c, key);
-        if (names != NULL && !json_is_array(names))
+        if (names != nullptr && !json_is_array(names))
                 reject(c, key, "is not a list");
         for (size_t i = 0; i < json_array_size(names); i++) {
                 const char *name = json_string_value(json_array_get(names, i));
@@ -194,7 +195,7 @@ static void map_nodes(const struct codec *c, const char *key, uint64_t *mask, en
 
                 if (node != DATA_NO_NODE)
                         *mask |= UINT64_C(1) << node;
-                else if (unknown == UNKNOWN_IS_ERROR || name == NULL)
+                else if (unknown == UNKNOWN_IS_ERROR || name == nullptr)
                         reject(c, key, "names a node that is not configured for this database");
         }
 }
@@ -216,7 +217,8 @@ static void map_addresses(const struct codec *c, const char *key, struct data_ad
         for (size_t i = 0; i < json_array_size(all); i++) {
                 const char *address = json_string_value(json_array_get(all, i));
 
-                if (i >= DATA_ADDRESSES_MAX || address == NULL || ip_parse(address, &addresses->ip[i]) != 0) {
+                if (i >= DATA_ADDRESSES_MAX || address == nullptr ||
+                    ip_parse(address, &addresses->ip[i]) != 0) {
                         reject(c, key, "must be set to a list of valid IP addresses that is not too long");
                         return;
                 }
@@ -306,7 +308,7 @@ static void map_owner(const struct codec *c, uint8_t *owner)
                 return;
         }
         *owner = data_node_find(c->settings, json_get_string(c->map.json, "owner"));
-        if (*owner == DATA_NO_NODE && get_field(c, "owner") != NULL)
+        if (*owner == DATA_NO_NODE && get_field(c, "owner") != nullptr)
                 reject(c, "owner", "(the primary) names a node that is not configured for this database");
 }
 
@@ -355,7 +357,7 @@ static void map_desired_state(const struct codec *c, struct data_desired_state *
         if (want->goal == DATA_GOAL_PRIMARY && epoch_is_none(want->epoch))
                 reject(c, "epoch",
                        "(the promotion number) is missing from a request to make this node the primary");
-        if (c->settings == NULL)
+        if (c->settings == nullptr)
                 reject(c, "want",
                        "(the requested database role) arrived too early: the message with the database settings must come first");
 }
@@ -478,18 +480,18 @@ size_t data_event_encode(const char *event, char *text, size_t size)
 
 static enum data_message_type decode_message(const struct codec *c, struct data_decoded_message *to)
 {
-        if (get_field(c, "settings") != NULL) {
+        if (get_field(c, "settings") != nullptr) {
                 struct codec settings = nested_codec(c, json_map_object(c->map, "settings"));
                 memset(&to->settings, 0, sizeof(to->settings));
                 map_settings(&settings, &to->settings);
                 return DATA_MESSAGE_SETTINGS;
         }
-        if (get_field(c, "want") != NULL) {
+        if (get_field(c, "want") != nullptr) {
                 memset(&to->desired, 0, sizeof(to->desired));
                 map_desired_state(c, &to->desired);
                 return DATA_MESSAGE_DESIRED_STATE;
         }
-        if (get_field(c, "role") != NULL) {
+        if (get_field(c, "role") != nullptr) {
                 memset(&to->observed, 0, sizeof(to->observed));
                 to->observed.lag = DATA_LAG_UNKNOWN;
                 map_observed_state(c, &to->observed);
@@ -512,7 +514,7 @@ enum data_message_type data_message_decode(const struct data_settings *s, const 
         enum data_message_type message = DATA_MESSAGE_INVALID;
 
         ret_read->error[0] = '\0';
-        if (json == NULL)
+        if (json == nullptr)
                 text_format(ret_read->error, sizeof(ret_read->error), "%s", error.text);
         else
                 message = decode_message(&c, ret_read);

@@ -108,11 +108,11 @@ static const char *find_resume_reason(const struct data_context *d, enum data_re
         if (replay == DATA_REPLAY_OTHER ||
             (replay != DATA_REPLAY_PAUSED && replay != DATA_REPLAY_UNKNOWN && !d->desired.alone))
                 return "the server or its replication had to be restarted";
-        if (pause_state.until != 0 && time(NULL) >= pause_state.until)
+        if (pause_state.until != 0 && time(nullptr) >= pause_state.until)
                 return "the time limit of the pause was reached";
         if (d->observed.full && !d->desired.alone)
                 return "the disk was almost full";
-        return NULL;
+        return nullptr;
 }
 
 /* Returns true if an operator has paused replication, or has stopped it in maintenance mode. haven sometimes
@@ -136,8 +136,8 @@ void data_pause_update(struct data_context *d, enum data_replay_state replay)
         if (!epoch_is_none(d->desired.switchover))
                 pause_state.switchover_until = data_now_ms() + SWITCHOVER_CANCEL_MS;
         const char *reason =
-                pause_state.active && pause_state.reason[0] == '\0' ? find_resume_reason(d, replay) : NULL;
-        if (reason != NULL)
+                pause_state.active && pause_state.reason[0] == '\0' ? find_resume_reason(d, replay) : nullptr;
+        if (reason != nullptr)
                 text_copy(pause_state.reason, sizeof(pause_state.reason), reason);
         bool ending = pause_state.active && pause_state.reason[0] != '\0';
         pause_state.holds = pause_state.active && !ending && replay != DATA_REPLAY_UNKNOWN;
@@ -182,7 +182,7 @@ bool data_pause_is_active(void)
 void data_pause_record_request(struct data_context *d, uint32_t seconds)
 {
         pause_state.requested = true;
-        pause_state.until = seconds == 0 ? 0 : (long long)time(NULL) + seconds;
+        pause_state.until = seconds == 0 ? 0 : (long long)time(nullptr) + seconds;
         save_pause_state(d);
 }
 

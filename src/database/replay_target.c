@@ -30,7 +30,7 @@ int data_target_load(struct data_context *d)
         char text[16] = "";
         ssize_t n = file_read_text(TARGET_PATH(d), text, sizeof(text));
 
-        d->replay_target = (uint32_t)strtoul(text, NULL, 10);
+        d->replay_target = (uint32_t)strtoul(text, nullptr, 10);
         return n >= 0 || n == -ENOENT ? 0 : (int)n;
 }
 

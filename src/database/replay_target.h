@@ -5,7 +5,7 @@
 #include "database/engine.h"
 
 #define DATA_TIME_TEXT_SIZE 32
-#define DATA_TARGET_PASSED  "the replica has already passed that time; choose a later one, or restore a backup"
+#define DATA_TARGET_PASSED "the replica has already passed that time; choose a later one, or restore a backup"
 
 /* Sets d->replay_target from the file. Returns 0 or a negative errno. */
 [[nodiscard]] int data_target_load(struct data_context *d);

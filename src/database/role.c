@@ -7,7 +7,7 @@
 
 bool data_role_enter_epoch(struct data_context *d)
 {
-        if (data_file_error() != NULL && d->observed.role != DATA_ROLE_PRIMARY)
+        if (data_file_error() != nullptr && d->observed.role != DATA_ROLE_PRIMARY)
                 return data_fail(d, "%s", data_file_error());
         int r = data_begin_primary_epoch(d);
         if (r != 0)
@@ -40,9 +40,9 @@ enum data_step_result data_role_step_as_primary(struct data_context *d)
 enum data_step_result data_role_step_as_replica(struct data_context *d)
 {
         const struct data_role_phases *p = d->engine->phases;
-        enum data_step_result step = p->demote != NULL ? p->demote(d) : DATA_STEP_NEXT;
+        enum data_step_result step = p->demote != nullptr ? p->demote(d) : DATA_STEP_NEXT;
 
-        if (step == DATA_STEP_NEXT && p->resynchronize != NULL)
+        if (step == DATA_STEP_NEXT && p->resynchronize != nullptr)
                 step = p->resynchronize(d);
         if (step == DATA_STEP_NEXT)
                 step = p->start_as_replica(d);

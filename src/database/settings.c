@@ -61,7 +61,7 @@ void data_settings_from_config(struct data_settings *s, const struct config *c, 
         s->tls = config_as_database(r)->replication_tls == REPLICATION_TLS_VERIFY    ? DATA_TLS_VERIFY
                  : config_as_database(r)->replication_tls == REPLICATION_TLS_REQUIRE ? DATA_TLS_REQUIRE
                                                                                      : DATA_TLS_PREFER;
-        if (g == NULL || r->kind == RESOURCE_DRBD)
+        if (g == nullptr || r->kind == RESOURCE_DRBD)
                 return;
         add_virtual_ips(&s->virtual_ips, g);
         for (size_t i = 0; i < c->group_count; i++)

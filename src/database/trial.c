@@ -90,14 +90,14 @@ static bool try_both_roles(struct data_context *d, bool *ret_refused)
 static void kill_and_wait(pid_t pid)
 {
         if (pid > 0 && kill(-pid, SIGKILL) == 0)
-                waitpid(pid, NULL, 0);
+                waitpid(pid, nullptr, 0);
 }
 
 /* Writes the configuration of the temporary server to `directory`, and returns false if no trial is needed. */
 static bool write_config(struct data_context *d, const char *directory)
 {
         FILE *file = fopen(PATH_FORMAT("%s/config", directory), "we");
-        if (file == NULL)
+        if (file == nullptr)
                 return false;
         bool needed = d->engine->write_trial_config(d, file, directory);
         return fclose(file) == 0 && needed;
@@ -108,10 +108,10 @@ void data_trial_run(struct data_context *d)
         char directory[] = "/var/tmp/haven-trial-XXXXXX";
         bool refused = false;
 
-        if (d->engine->write_trial_config == NULL)
+        if (d->engine->write_trial_config == nullptr)
                 return;
         fflush(stdout);
-        if (mkdtemp(directory) == NULL) {
+        if (mkdtemp(directory) == nullptr) {
                 printf("cannot try haven's statements, because %s cannot be created: %s\n", directory,
                        strerror(errno));
                 return;

@@ -284,9 +284,9 @@ static void free_plan(struct director *d)
 static int install_plan(struct director *d, struct director_plan *plan)
 {
         struct director_plan *copy = malloc(sizeof(*copy));
-        struct director_check_id *number = copy ? director_assign_check_ids(plan) : NULL;
-        unsigned char *fallback_state = number ? calloc(plan->service_count + 1, 1) : NULL;
-        struct farm *farm = NULL;
+        struct director_check_id *number = copy ? director_assign_check_ids(plan) : nullptr;
+        unsigned char *fallback_state = number ? calloc(plan->service_count + 1, 1) : nullptr;
+        struct farm *farm = nullptr;
 
         if (fallback_state) {
                 *copy = *plan;
@@ -320,8 +320,8 @@ static int init_loop_handles(struct director *d)
         if (!d->idle_handle || !d->timer) {
                 free(d->idle_handle);
                 free(d->timer);
-                d->idle_handle = NULL;
-                d->timer = NULL;
+                d->idle_handle = nullptr;
+                d->timer = nullptr;
                 return -ENOMEM;
         }
         uv_idle_init(d->setup.loop, d->idle_handle);
@@ -418,7 +418,7 @@ int director_set_plan(struct director *d, struct director_plan *plan)
         size_t count = d->plan->check_count;
         int error;
 
-        d->checks_by_id = NULL;
+        d->checks_by_id = nullptr;
         error = install_plan(d, plan);
         if (error) {
                 d->checks_by_id = old;

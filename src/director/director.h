@@ -78,7 +78,7 @@ struct director_setup {
 /* Creates a director. Takes ownership of the contents of `plan`, even on failure. Creation succeeds even if
  * the kernel has no IPVS; the error is reported by the start. Returns 0 or a negative errno. */
 [[nodiscard]] int director_new(const struct director_setup *setup, struct director_plan *plan,
-                 struct director **ret_director);
+                               struct director **ret_director);
 /* Frees the director, and leaves its table in the kernel. The event loop must run once more to close the
  * director's handles. */
 void director_free(struct director *d);
@@ -158,7 +158,8 @@ bool director_counts_bytes(const struct director *d);
  *
  * A small IPVS table is read immediately. Any other table takes too long to read, so the result is a cached
  * copy whose age is stored in `ret_age`. A copy that is more than a second old is refreshed soon. */
-[[nodiscard]] int director_read_table(struct director *d, struct lb_table *ret_table, size_t *ret_foreign, span *ret_age);
+[[nodiscard]] int director_read_table(struct director *d, struct lb_table *ret_table, size_t *ret_foreign,
+                                      span *ret_age);
 /* Gets the latest result of the plan's health check with index `check`. Returns false if there is no result
  * yet. */
 bool director_get_check_result(const struct director *d, size_t check, struct check_result *ret_result,

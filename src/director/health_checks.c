@@ -29,7 +29,7 @@ static const struct director_check_id *find_check_by_id(const struct director_ch
 {
         struct director_check_id sought = {.id = id};
 
-        return count ? bsearch(&sought, sorted, count, sizeof(*sorted), compare_by_id) : NULL;
+        return count ? bsearch(&sought, sorted, count, sizeof(*sorted), compare_by_id) : nullptr;
 }
 
 static void report_server_state(const struct director *d, size_t check, const struct check_result *result)
@@ -120,7 +120,7 @@ struct director_check_id *director_assign_check_ids(struct director_plan *p)
         struct director_check_id *number = calloc(p->check_count + 1, sizeof(*number));
 
         if (!number)
-                return NULL;
+                return nullptr;
         for (size_t i = 0; i < p->check_count; i++)
                 number[i] = (struct director_check_id){.id = text_hash(p->check[i].name) % CHECK_ID_LIMIT,
                                                        .check = i};

@@ -38,7 +38,7 @@ static size_t list_hooks(const struct director_plan *plan, struct hook *ret_list
                                                                 .service = i,
                                                                 .server = is_server ? j : SIZE_MAX,
                                                                 .is_new = !is_server};
-                        count += hooks != NULL;
+                        count += hooks != nullptr;
                 }
         }
         return count;
@@ -46,7 +46,7 @@ static size_t list_hooks(const struct director_plan *plan, struct hook *ret_list
 
 int director_hooks_set_plan(struct director_hooks *h, const struct director_plan *plan)
 {
-        size_t count = list_hooks(plan, NULL);
+        size_t count = list_hooks(plan, nullptr);
         struct hook *list = calloc(count + 1, sizeof(*list));
 
         if (!list)
@@ -78,9 +78,9 @@ static void on_child_exit(void *user, int status)
         struct hook_run *run = user;
         char text[CHILD_STATUS_TEXT_SIZE];
 
-        run->child = NULL;
+        run->child = nullptr;
         if (status == 0)
-                run->hooks->on_end(run->hooks->user, NULL);
+                run->hooks->on_end(run->hooks->user, nullptr);
         else
                 report_failure(run, child_status_format(status, text));
 }
@@ -95,8 +95,8 @@ static int spawn_hook(struct hook_run *run, char **argv, bool active)
                                (char *)(active ? "HAVEN_ACTIVE=yes" : "HAVEN_ACTIVE=no"),
                                director,
                                subject,
-                               is_server ? pool : NULL,
-                               NULL};
+                               is_server ? pool : nullptr,
+                               nullptr};
         const struct child_setup setup = {.loop = run->hooks->loop,
                                           .argv = argv,
                                           .environment = environment,
@@ -128,13 +128,13 @@ static bool is_server_or_service_down(const struct hook *hook, const struct farm
  * if the previous command of this hook is still running. */
 static struct hook_run *find_free_slot(struct director_hooks *h, const struct hook *hook)
 {
-        struct hook_run *slot = NULL;
+        struct hook_run *slot = nullptr;
 
         for (struct hook_run *run = h->run; run < h->run + HOOKS_RUNNING_MAX; run++)
                 if (!run->child)
                         slot = run;
                 else if (compare_pool_and_name(&run->subject, hook->plan) == 0)
-                        return NULL;
+                        return nullptr;
         return slot;
 }
 
@@ -143,13 +143,13 @@ void director_hooks_run_pending(struct director_hooks *h, const struct farm *far
         for (struct hook_run *run = h->run; run < h->run + HOOKS_RUNNING_MAX; run++)
                 if (run->child && instant_reached(now, run->deadline)) {
                         child_abandon_and_kill(run->child, 0);
-                        run->child = NULL;
+                        run->child = nullptr;
                         report_failure(run, "timed out after 60 s and was killed");
                 }
         for (size_t i = 0; i < h->count; i++) {
                 struct hook *hook = &h->hook[i];
                 bool down = is_server_or_service_down(hook, farm);
-                struct hook_run *run = down != hook->down || hook->is_new ? find_free_slot(h, hook) : NULL;
+                struct hook_run *run = down != hook->down || hook->is_new ? find_free_slot(h, hook) : nullptr;
                 char **argv = down ? hook->plan->commands.on_down : hook->plan->commands.on_up;
                 if (!run)
                         continue;

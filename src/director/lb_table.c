@@ -65,10 +65,10 @@ void lb_table_free(struct lb_table *t)
 struct virtual_service *lb_table_add_service(struct lb_table *t, const struct virtual_service *s)
 {
         if (!ARRAY_RESERVE(t->service, t->capacity, t->count + 1))
-                return NULL;
+                return nullptr;
         struct virtual_service *added = &t->service[t->count++];
         *added = *s;
-        added->server = NULL;
+        added->server = nullptr;
         added->count = added->capacity = 0;
         return added;
 }
@@ -99,7 +99,7 @@ int lb_service_add_server(struct virtual_service *s, const struct real_server *r
 void lb_service_free_servers(struct virtual_service *s)
 {
         free(s->server);
-        s->server = NULL;
+        s->server = nullptr;
         s->count = s->capacity = 0;
 }
 
@@ -133,7 +133,7 @@ struct virtual_service *lb_table_find_service(const struct lb_table *t, const st
         struct virtual_service sought = {.key = *key};
 
         return t->count ? bsearch(&sought, t->service, t->count, sizeof(*t->service), compare_services)
-                        : NULL;
+                        : nullptr;
 }
 
 struct real_server *lb_service_find_server(const struct virtual_service *s, const struct ip *ip,
@@ -141,7 +141,8 @@ struct real_server *lb_service_find_server(const struct virtual_service *s, cons
 {
         struct real_server sought = {.ip = *ip, .port = port};
 
-        return s->count ? bsearch(&sought, s->server, s->count, sizeof(*s->server), compare_servers) : NULL;
+        return s->count ? bsearch(&sought, s->server, s->count, sizeof(*s->server), compare_servers)
+                        : nullptr;
 }
 
 bool lb_service_settings_equal(const struct virtual_service *a, const struct virtual_service *b)
@@ -189,8 +190,8 @@ static int diff_servers(struct lb_change_list *to, const struct virtual_service 
         int error = 0;
 
         while (!error && (w < wanted->count || a < actual->count)) {
-                const struct real_server *new = w < wanted->count ? &wanted->server[w] : NULL;
-                const struct real_server *old = a < actual->count ? &actual->server[a] : NULL;
+                const struct real_server *new = w < wanted->count ? &wanted->server[w] : nullptr;
+                const struct real_server *old = a < actual->count ? &actual->server[a] : nullptr;
                 int by = !new ? 1 : !old ? -1 : lb_server_compare(new, old);
                 w += by <= 0;
                 a += by >= 0;
@@ -209,7 +210,7 @@ int lb_service_diff(const struct virtual_service *wanted, const struct virtual_s
 {
         int error = lb_service_settings_equal(wanted, actual)
                             ? 0
-                            : append_change(to, CHANGE_SERVICE_UPDATE, wanted, NULL);
+                            : append_change(to, CHANGE_SERVICE_UPDATE, wanted, nullptr);
 
         if (!error)
                 error = diff_servers(to, wanted, actual, false);
@@ -218,7 +219,7 @@ int lb_service_diff(const struct virtual_service *wanted, const struct virtual_s
 
 static int append_new_service(struct lb_change_list *to, const struct virtual_service *wanted)
 {
-        int error = append_change(to, CHANGE_SERVICE_ADD, wanted, NULL);
+        int error = append_change(to, CHANGE_SERVICE_ADD, wanted, nullptr);
 
         for (size_t i = 0; i < wanted->count && !error; i++)
                 error = append_change(to, CHANGE_SERVER_ADD, wanted, &wanted->server[i]);
@@ -240,7 +241,7 @@ int lb_table_diff(const struct lb_table *wanted, const struct lb_table *actual, 
                 if (lb_table_find_service(wanted, &old->key))
                         continue;
                 if (sweep || (mine && lb_table_find_service(mine, &old->key)))
-                        error = append_change(to, CHANGE_SERVICE_REMOVE, old, NULL);
+                        error = append_change(to, CHANGE_SERVICE_REMOVE, old, nullptr);
                 else
                         to->foreign++;
         }

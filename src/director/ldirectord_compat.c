@@ -45,7 +45,7 @@ static void add_maintenance_entry(const char *file, struct maintenance_dir *to)
         struct ldirectord_callbacks lookup = plan_parser_callbacks(file);
         const char *colon = strrchr(file, ':');
         unsigned long port = 0;
-        char host[256], *rest = NULL;
+        char host[256], *rest = nullptr;
         struct ip ip;
 
         text_copy(host, sizeof(host), file);
@@ -59,8 +59,8 @@ static void add_maintenance_entry(const char *file, struct maintenance_dir *to)
                 host[n - 1] = '\0';
         if ((rest && (*rest || port == 0)) || port > UINT16_MAX || to->count == MAINTENANCE_SERVERS_MAX)
                 return;
-        if (ip_parse(host + brackets, &ip) < 0 && lookup.resolve_host(NULL, host, AF_INET, &ip) < 0 &&
-            lookup.resolve_host(NULL, host, AF_INET6, &ip) < 0)
+        if (ip_parse(host + brackets, &ip) < 0 && lookup.resolve_host(nullptr, host, AF_INET, &ip) < 0 &&
+            lookup.resolve_host(nullptr, host, AF_INET6, &ip) < 0)
                 return;
         to->server[to->count].ip = ip;
         to->server[to->count++].port = (uint16_t)port;
@@ -104,7 +104,7 @@ static struct maintenance_dir *find_directory(const struct maintenance_dir_list 
         for (size_t i = 0; i < all->count; i++)
                 if (strcmp(all->entry[i].directory, directory) == 0)
                         return &all->entry[i];
-        return NULL;
+        return nullptr;
 }
 
 static void free_directory_list(struct maintenance_dir_list *all)
@@ -156,7 +156,7 @@ static bool apply_maintenance_state(struct director *d, bool report)
                 const struct plan_service *p = &d->plan->service[i];
                 const struct maintenance_dir *closed =
                         p->maintenance_dir ? find_directory(&d->maintenance->current, p->maintenance_dir)
-                                           : NULL;
+                                           : nullptr;
                 for (size_t j = 0; closed && !closed->unreadable && j < p->server_count; j++) {
                         bool is = is_in_maintenance(closed, &p->server[j]);
                         if (!farm_set_maintenance(d->farm, i, j, is))
@@ -194,7 +194,7 @@ static struct maintenance_scanner *create_scanner(struct director *d)
         struct maintenance_scanner *scanner = calloc(1, sizeof(*scanner));
 
         if (!scanner)
-                return NULL;
+                return nullptr;
         scanner->d = d;
         if (worker_new(&(struct worker_setup){.loop = d->setup.loop,
                                               .policy = SCHED_OTHER,
@@ -204,13 +204,13 @@ static struct maintenance_scanner *create_scanner(struct director *d)
                        &scanner->worker) == 0)
                 return scanner;
         free(scanner);
-        return NULL;
+        return nullptr;
 }
 
 static void add_directory(struct maintenance_dir_list *all, const char *directory)
 {
         struct maintenance_dir *added =
-                find_directory(all, directory) ? NULL : ARRAY_APPEND(all->entry, all->count);
+                find_directory(all, directory) ? nullptr : ARRAY_APPEND(all->entry, all->count);
 
         if (added && !(added->directory = strdup(directory)))
                 all->count--;
@@ -240,7 +240,7 @@ void director_ldirectord_compat_init(struct director *d, unsigned char *fallback
         for (size_t i = 0; i < d->plan->service_count; i++) {
                 if (d->plan->service[i].maintenance_dir)
                         d->maintenance_due = INSTANT_LONG_AGO;
-                d->has_fallback_commands |= d->plan->service[i].fallback_command != NULL;
+                d->has_fallback_commands |= d->plan->service[i].fallback_command != nullptr;
         }
         if (d->maintenance) /* Servers in maintenance stay there under the new plan. */
                 apply_maintenance_state(d, false);
@@ -264,7 +264,7 @@ static void on_fallback_command_exit(void *user, int status)
         struct director *d = user;
         char text[CHILD_STATUS_TEXT_SIZE];
 
-        d->fallback_child = NULL;
+        d->fallback_child = nullptr;
         if (status != 0)
                 log_warning(
                         "director: the fallback command failed: %s. Load balancing continues, but the command is not "
@@ -276,8 +276,8 @@ static void on_fallback_command_exit(void *user, int status)
 static void run_fallback_command(struct director *d, const struct plan_service *p,
                                  enum fallback_state fallback_state)
 {
-        static char *environment[] = {CHILD_PATH_VARIABLE, (char *)"LANG=C", NULL};
-        char *line, *argv[] = {(char *)"/bin/sh", (char *)"-c", NULL, NULL};
+        static char *environment[] = {CHILD_PATH_VARIABLE, (char *)"LANG=C", nullptr};
+        char *line, *argv[] = {(char *)"/bin/sh", (char *)"-c", nullptr, nullptr};
 
         if (asprintf(&line, "%s %s %s", p->fallback_command,
                      fallback_state == FALLBACK_STARTED ? "start" : "stop", p->fallback_args) == -1)

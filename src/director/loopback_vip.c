@@ -66,13 +66,13 @@ static void parse_state_line(struct saved_state *saved, const char *line)
 
 static int read_state_file(const char *path, struct saved_state *ret_state)
 {
-        char text[STATE_FILE_MAX + 1], *save = NULL;
+        char text[STATE_FILE_MAX + 1], *save = nullptr;
         ssize_t n = file_read_text(path, text, sizeof(text));
 
         *ret_state = (struct saved_state){0};
         if (n < 0)
                 return n == -ENOENT ? 0 : (int)n;
-        for (char *line = strtok_r(text, "\n", &save); line; line = strtok_r(NULL, "\n", &save))
+        for (char *line = strtok_r(text, "\n", &save); line; line = strtok_r(nullptr, "\n", &save))
                 parse_state_line(ret_state, line);
         return 0;
 }
@@ -102,7 +102,7 @@ static struct vip_resource *find_vip_resource(struct saved_state *saved, const c
         for (size_t i = 0; i < saved->user_count; i++)
                 if (strcmp(saved->user[i].name, name) == 0)
                         return &saved->user[i];
-        return NULL;
+        return nullptr;
 }
 
 static bool are_interface_sysctls_needed(const struct saved_state *saved, const char *scope)
@@ -128,7 +128,7 @@ static int read_sysctl(const char *scope, const char *name, long *ret_value)
         int error =
                 file_read_line(PATH_FORMAT("/proc/sys/net/ipv4/conf/%s/%s", scope, name), text, sizeof(text));
 
-        *ret_value = strtol(text, NULL, 10);
+        *ret_value = strtol(text, nullptr, 10);
         return error;
 }
 
@@ -336,7 +336,7 @@ int loopback_vip_remove(const struct loopback_vip *l, char why[static LOOPBACK_M
 {
         struct saved_state saved;
         int error = read_state_file(l->state_path, &saved);
-        struct vip_resource *u = error ? NULL : find_vip_resource(&saved, l->user);
+        struct vip_resource *u = error ? nullptr : find_vip_resource(&saved, l->user);
 
         why[0] = '\0';
         if (!error && !u)

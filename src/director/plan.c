@@ -62,7 +62,7 @@ const struct plan_service *plan_sort_services(struct director_plan *p)
         for (size_t i = 1; i < p->service_count; i++)
                 if (compare_keys(&p->service[i - 1], &p->service[i]) == 0)
                         return &p->service[i - 1];
-        return NULL;
+        return nullptr;
 }
 
 const struct plan_service *plan_find_service(const struct director_plan *p, const struct lb_service_key *key)
@@ -71,7 +71,7 @@ const struct plan_service *plan_find_service(const struct director_plan *p, cons
 
         return p->service_count
                        ? bsearch(&sought, p->service, p->service_count, sizeof(*p->service), compare_keys)
-                       : NULL;
+                       : nullptr;
 }
 
 static struct virtual_service service_from_config(const struct config_virtual_service *v)
@@ -135,7 +135,7 @@ static const struct config_pool *find_pool(const struct config_director *d, cons
                         return &d->pool[i];
                 *ret_first_check += d->pool[i].server_count * d->pool[i].check_count;
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Adds the checks of all pools, ordered by pool and then by server. find_pool() relies on this order. */
@@ -175,7 +175,7 @@ static bool copy_command(char *const *argv, char ***ret_copy)
         for (size_t i = 0; copy && i < count; i++)
                 if (!(copy[i] = strdup(argv[i])))
                         return false;
-        return copy != NULL;
+        return copy != nullptr;
 }
 
 static int copy_hooks(struct config_hooks from, const char *pool, const char *name,
@@ -211,7 +211,7 @@ static long get_check_port(const struct config_check *c)
         const char *host = strstr(c->http.url, "://") + strlen("://"), *at = host + strcspn(host, "/?#");
         while (at > host && !strchr(":]@", at[-1]))
                 at--;
-        return at > host && at[-1] == ':' ? strtol(at, NULL, 10) : c->http.url[4] == ':' ? 80 : 443;
+        return at > host && at[-1] == ':' ? strtol(at, nullptr, 10) : c->http.url[4] == ':' ? 80 : 443;
 }
 
 /* Returns whether a server that fails the check may serve clients when no better one is left. That is unsafe if
@@ -305,7 +305,7 @@ static const char *format_source_location(const struct director_plan *p, const s
  * configuration. */
 static int check_duplicate_services(struct director_plan *p, char why[static PLAN_ERROR_SIZE])
 {
-        const struct plan_service *one = plan_sort_services(p), *other = one ? one + 1 : NULL;
+        const struct plan_service *one = plan_sort_services(p), *other = one ? one + 1 : nullptr;
         char key[SERVICE_KEY_TEXT_SIZE], here[PLAN_ERROR_SIZE / 4], there[PLAN_ERROR_SIZE / 4];
 
         if (!one)
@@ -416,7 +416,7 @@ static void clear_all_but_files(struct director_plan *p)
         struct director_plan files = {.file_count = p->file_count, .file = p->file};
 
         p->file_count = 0;
-        p->file = NULL;
+        p->file = nullptr;
         plan_free(p);
         *p = files;
 }

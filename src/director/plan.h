@@ -130,7 +130,7 @@ const struct plan_service *plan_find_service(const struct director_plan *p, cons
  * block. Returns 0, or a negative errno with a message in `why`, one line per faulty file. The plan then
  * lacks the services of those files, or all services if one is defined twice. It must be freed in any case. */
 [[nodiscard]] int plan_from_config(const struct config_director *d, struct director_plan *ret_plan,
-                     char why[static PLAN_ERROR_SIZE]);
+                                   char why[static PLAN_ERROR_SIZE]);
 /* Completes a plan whose ldirectord files have already been read, by adding the services from haven's
  * configuration. Reads no files itself. `plan`, `error` and `why` must be the results of an earlier
  * plan_load_ldirectord_files(). Returns the same results as plan_from_config(). */
@@ -176,12 +176,12 @@ struct ldirectord_error;
  * errno with `ret_error` set. The digest is set even if the contents are invalid, and is 0 if the file is
  * unreadable. Never blocks on a pipe or a device. */
 [[nodiscard]] int plan_read_file(const char *path, char **ret_text, uint32_t *ret_digest,
-                   struct ldirectord_error *ret_error);
+                                 struct ldirectord_error *ret_error);
 /* Adds the services of the files in `paths`, a NULL-terminated array that can itself be NULL. Every file gets
  * an entry in plan.file, even if it is faulty. Returns 0, or a negative errno with one line per faulty file
  * in `why`. -ENOENT means that the only errors are missing files. */
 [[nodiscard]] int plan_load_ldirectord_files(struct director_plan *to, char *const *paths,
-                               char why[static PLAN_ERROR_SIZE]);
+                                             char why[static PLAN_ERROR_SIZE]);
 /* Returns parser callbacks that resolve names locally, without DNS, and log warnings with the prefix `path`.
  * `path` must outlive the result. */
 struct ldirectord_callbacks plan_parser_callbacks(const char *path);

@@ -57,7 +57,7 @@ int plan_read_file(const char *path, char **ret_text, uint32_t *ret_digest,
 {
         struct stat st = {0};
 
-        *ret_text = NULL;
+        *ret_text = nullptr;
         *ret_digest = 0;
         *ret_error = (struct ldirectord_error){0};
         auto_close int fd = open_regular_file(path, &st, ret_error);
@@ -103,7 +103,7 @@ bool plan_file_has_changed(struct plan_file *f)
         struct ldirectord_error parse_error;
         uint32_t now = f->last_seen_digest;
         struct stat st = {0};
-        char *text = NULL;
+        char *text = nullptr;
 
         int error = stat(f->path, &st);
         if (error || !is_file_unchanged(&f->state, &st)) {
@@ -126,7 +126,7 @@ int plan_copy_files(struct director_plan *ret_plan, const struct plan_file *file
         for (size_t i = 0; ret_plan->file && i < count; i++) {
                 struct plan_file *to = &ret_plan->file[ret_plan->file_count++];
                 *to = file[i];
-                to->text = NULL;
+                to->text = nullptr;
                 to->path = strdup(file[i].path);
                 if (!to->path)
                         return -ENOMEM;
@@ -149,7 +149,7 @@ static int resolve_from_hosts_file(void *user, const char *name, sa_family_t fam
                 const char *address = strtok_r(line, " \t\n", &rest), *word = address;
                 if (!address || ip_parse(address, ret_ip) < 0 || ret_ip->family != family)
                         continue;
-                while (!found && (word = strtok_r(NULL, " \t\n", &rest)))
+                while (!found && (word = strtok_r(nullptr, " \t\n", &rest)))
                         found = strcasecmp(word, name) == 0;
         }
         return found ? 0 : -ENOENT;
@@ -158,8 +158,8 @@ static int resolve_from_hosts_file(void *user, const char *name, sa_family_t fam
 /* Resolves a port name. This must be thread-safe, because a reload reads the files in a worker thread. */
 static int resolve_port(void *user, const char *name, uint8_t protocol, uint16_t *ret_port)
 {
-        const char *by = protocol == IPPROTO_UDP ? "udp" : protocol == IPPROTO_TCP ? "tcp" : NULL;
-        struct servent buffer, *found = NULL;
+        const char *by = protocol == IPPROTO_UDP ? "udp" : protocol == IPPROTO_TCP ? "tcp" : nullptr;
+        struct servent buffer, *found = nullptr;
         char text[2048];
 
         if (getservbyname_r(name, by, &buffer, text, sizeof(text), &found) != 0 || !found)
@@ -189,7 +189,7 @@ struct ldirectord_callbacks plan_parser_callbacks(const char *path)
 static struct plan_file *add_file(struct director_plan *to, const char *path)
 {
         char *copy = strdup(path);
-        struct plan_file *file = copy ? ARRAY_APPEND(to->file, to->file_count) : NULL;
+        struct plan_file *file = copy ? ARRAY_APPEND(to->file, to->file_count) : nullptr;
 
         if (file)
                 file->path = copy;

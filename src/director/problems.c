@@ -117,7 +117,7 @@ static bool lacks_replies(const struct director *d, const struct plan_service *p
                 d->backend == &director_nft_backend ? &d->actual : &d->ipvs.last_read;
         const struct virtual_service *s = lb_table_find_service(counted, &p->service.key);
 
-        r = s ? lb_service_find_server(s, &r->ip, r->port) : NULL;
+        r = s ? lb_service_find_server(s, &r->ip, r->port) : nullptr;
         return r && r->forward == FORWARD_MASQ && r->weight > 0 && r->unanswered > 1 &&
                (s->key.mark ? director_has_unanswered_handshakes(d, &r->ip) : s->key.protocol == IPPROTO_TCP);
 }
@@ -199,7 +199,7 @@ static void on_nft_probed(void *user, int error, const char *text)
 {
         struct director *d = user;
 
-        d->nft_probe = NULL;
+        d->nft_probe = nullptr;
         if (error)
                 readiness_record_failure(&d->readiness, instant_now(), &problem_director_not_ready,
                                          "cannot use nftables: %s", text);
@@ -222,7 +222,7 @@ static void start_readiness_check(struct director *d, instant now)
                 readiness_record_success(&d->readiness, now);
         } else {
                 int error = nft_job_start(d->setup.loop, d->nft.program, d->nft.table, NFT_JOB_READ_DIGEST,
-                                          NULL, 0, on_nft_probed, d, &d->nft_probe);
+                                          nullptr, 0, on_nft_probed, d, &d->nft_probe);
                 if (error)
                         readiness_record_failure(&d->readiness, now, &problem_director_not_ready,
                                                  "cannot run %s: %s", d->nft.program, strerror(-error));

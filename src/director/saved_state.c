@@ -76,7 +76,7 @@ static void close_drain_file(struct drain_list *d)
 {
         if (d->file)
                 fclose(d->file);
-        d->file = NULL;
+        d->file = nullptr;
 }
 
 void director_drains_free(struct drain_list *d)
@@ -88,7 +88,7 @@ void director_drains_free(struct drain_list *d)
 
 static int rewrite_drain_file(const char *path, struct drain_list *d)
 {
-        auto_free char *text = NULL;
+        auto_free char *text = nullptr;
         char endpoint[SERVER_TEXT_SIZE];
         size_t n = 0;
         FILE *to = open_memstream(&text, &n);
@@ -108,7 +108,7 @@ static int rewrite_drain_file(const char *path, struct drain_list *d)
 static FILE *open_for_append(const char *path)
 {
         int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
-        FILE *file = fd == -1 ? NULL : fdopen(fd, "a");
+        FILE *file = fd == -1 ? nullptr : fdopen(fd, "a");
 
         if (fd != -1 && !file)
                 close(fd);
@@ -142,7 +142,7 @@ int director_save_drain(const char *path, struct drain_list *d, const struct dra
 
 int director_save_services(const char *path, const struct lb_table *t)
 {
-        auto_free char *text = NULL;
+        auto_free char *text = nullptr;
         char key[SERVICE_KEY_TEXT_SIZE];
         size_t n = 0;
         FILE *to = open_memstream(&text, &n);
@@ -156,12 +156,12 @@ int director_save_services(const char *path, const struct lb_table *t)
 
 static void for_each_line(const char *path, void (*take)(void *to, const char *line), void *to)
 {
-        auto_free char *text = NULL;
-        char *save = NULL;
+        auto_free char *text = nullptr;
+        char *save = nullptr;
 
         if (file_read_all(path, FILE_SIZE_MAX, &text) <= 0)
                 return;
-        for (char *line = strtok_r(text, "\n", &save); line; line = strtok_r(NULL, "\n", &save))
+        for (char *line = strtok_r(text, "\n", &save); line; line = strtok_r(nullptr, "\n", &save))
                 take(to, line);
 }
 
@@ -196,6 +196,6 @@ void director_load_services(const char *path, struct lb_table *ret_table)
         *ret_table = (struct lb_table){0};
         for_each_line(path, parse_service_line, ret_table);
         /* director_save_services() writes no duplicates, so distrust a file that has any. */
-        if (!lb_table_sort(ret_table, NULL))
+        if (!lb_table_sort(ret_table, nullptr))
                 lb_table_free(ret_table);
 }

@@ -35,7 +35,8 @@ int director_drains_set(struct drain_list *d, const struct ip *ip, uint16_t port
 
 /* Saves a change that director_drains_set() has just made, by appending a line or by rewriting the file.
  * Returns 0 or a negative errno. */
-[[nodiscard]] int director_save_drain(const char *path, struct drain_list *d, const struct drain_entry *server, bool drain);
+[[nodiscard]] int director_save_drain(const char *path, struct drain_list *d,
+                                      const struct drain_entry *server, bool drain);
 /* Saves the keys (protocol, address and port, or firewall mark) of the virtual services in `t`. */
 int director_save_services(const char *path, const struct lb_table *t);
 /* These two functions load the saved state. An unreadable file yields an empty result, and invalid lines are

@@ -267,7 +267,7 @@ struct farm *farm_new(const struct director_plan *plan)
         struct farm *f = calloc(1, sizeof(*f));
 
         if (!f)
-                return NULL;
+                return nullptr;
         f->plan = plan;
         f->fallback_due = INSTANT_NEVER;
         f->service = calloc(plan->service_count + 1, sizeof(*f->service));
@@ -297,7 +297,7 @@ struct farm *farm_new(const struct director_plan *plan)
         if (whole)
                 return f;
         farm_free(f);
-        return NULL;
+        return nullptr;
 }
 
 void farm_free(struct farm *f)
@@ -382,7 +382,7 @@ static const struct check_binding *next_check_binding(const struct farm *f,
                                                       const struct check_binding *binding)
 {
         return binding + 1 < f->binding + f->binding_count && binding[1].check == binding->check ? binding + 1
-                                                                                                 : NULL;
+                                                                                                 : nullptr;
 }
 
 bool farm_record_check_result(struct farm *f, size_t check, enum check_state health, instant now)
@@ -696,7 +696,7 @@ int farm_build_table(const struct farm *f, instant now, struct lb_table *ret_tab
         if (error)
                 lb_table_free(ret_table);
         else
-                lb_table_sort(ret_table, NULL);
+                lb_table_sort(ret_table, nullptr);
         return error;
 }
 

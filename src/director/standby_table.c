@@ -96,6 +96,6 @@ int standby_build_table(const struct farm *f, instant now, standby_is_local_fn *
         if (error)
                 lb_table_free(ret_table);
         else
-                lb_table_sort(ret_table, NULL);
+                lb_table_sort(ret_table, nullptr);
         return error;
 }

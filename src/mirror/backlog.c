@@ -52,7 +52,7 @@ static void remove_node(struct backlog_table *t, struct backlog_node *n)
 {
         if (!n)
                 return;
-        assert(n != t->nodes || n->hh.prev == NULL);
+        assert(n != t->nodes || n->hh.prev == nullptr);
         HASH_DEL(t->nodes, n);
         t->total--;
         t->count[n->entry.state]--;
@@ -65,7 +65,7 @@ static struct backlog_node *new_node(struct backlog_entry e, uint32_t pass)
         struct backlog_node *n = malloc(sizeof(*n) + path_size + strlen(e.reason) + 1);
 
         if (!n)
-                return NULL;
+                return nullptr;
         *n = (struct backlog_node){.entry = e, .pass = pass};
         n->entry.path = strcpy(n->text, e.path);
         n->entry.reason = strcpy(n->text + path_size, e.reason);
@@ -84,7 +84,7 @@ void backlog_set(enum backlog_source source, const char *dir, const char *name, 
         va_end(args);
         LOCK_SCOPE(&lock);
         struct backlog_node *n = find_node(t, dir, name, path);
-        int64_t since = n && n->entry.state == state ? n->entry.since : time(NULL);
+        int64_t since = n && n->entry.state == state ? n->entry.since : time(nullptr);
         remove_node(t, n);
         n = new_node((struct backlog_entry){source, state, since, path, text_sanitize(reason)}, t->pass);
         if (n && t->total < BACKLOG_MAX)
@@ -142,7 +142,7 @@ size_t backlog_count(enum backlog_source source, enum backlog_state state)
 
 bool backlog_for_each(bool (*fn)(void *user, const struct backlog_entry *e), void *user)
 {
-        struct backlog_node *copies = NULL;
+        struct backlog_node *copies = nullptr;
         bool complete = true, more = true;
 
         pthread_mutex_lock(&lock);
@@ -151,7 +151,7 @@ bool backlog_for_each(bool (*fn)(void *user, const struct backlog_entry *e), voi
                 for (const struct backlog_node *n = t->nodes; n; n = n->hh.next) {
                         struct backlog_node *copy = new_node(n->entry, 0);
 
-                        complete &= copy != NULL;
+                        complete &= copy != nullptr;
                         if (copy) {
                                 copy->hh.next = copies;
                                 copies = copy;

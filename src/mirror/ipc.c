@@ -93,7 +93,7 @@ size_t mirror_settings_encode(const struct mirror_settings *s, char *text, size_
 
 bool mirror_settings_decode(const char *text, size_t n, struct mirror_settings *ret)
 {
-        json_auto_t *json = json_loadb(text, n, 0, NULL);
+        json_auto_t *json = json_loadb(text, n, 0, nullptr);
 
         return map_settings(json_map_reader(json), ret);
 }
@@ -133,7 +133,7 @@ size_t mirror_desired_state_encode(const struct mirror_desired_state *w, char *t
 
 bool mirror_desired_state_decode(const char *text, size_t n, struct mirror_desired_state *ret)
 {
-        json_auto_t *json = json_loadb(text, n, 0, NULL);
+        json_auto_t *json = json_loadb(text, n, 0, nullptr);
 
         return map_desired_state(json_map_reader(json), ret);
 }
@@ -206,7 +206,7 @@ size_t mirror_status_encode(const struct mirror_status *s, char *text, size_t si
 
 bool mirror_status_decode(const char *text, size_t n, struct mirror_status *ret)
 {
-        json_auto_t *json = json_loadb(text, n, 0, NULL);
+        json_auto_t *json = json_loadb(text, n, 0, nullptr);
         json_t *problems = json_object_get(json, "problems");
         int replica_count = 0;
 

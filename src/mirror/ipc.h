@@ -13,16 +13,16 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define MIRROR_IPC_MESSAGE_MAX        32768
-#define MIRROR_SETTINGS_JSON_MAX      24576 /* maximum size of the settings as JSON */
-#define MIRROR_IPC_FD                 3
-#define MIRROR_NODES_MAX              16
-#define MIRROR_RECEIVERS_MAX          16 /* maximum number of receivers, which are replicas outside the cluster */
-#define MIRROR_RECEIVER_LIST_SIZE     ((MIRROR_RECEIVERS_MAX)*64)
-#define MIRROR_NODE_LIST_SIZE         ((MIRROR_NODES_MAX)*64)
-#define MIRROR_NAME_SIZE              256
-#define MIRROR_LINKS_MAX              8 /* maximum number of addresses of one node */
-#define MIRROR_PROBLEMS_MAX           12
+#define MIRROR_IPC_MESSAGE_MAX    32768
+#define MIRROR_SETTINGS_JSON_MAX  24576 /* maximum size of the settings as JSON */
+#define MIRROR_IPC_FD             3
+#define MIRROR_NODES_MAX          16
+#define MIRROR_RECEIVERS_MAX      16 /* maximum number of receivers, which are replicas outside the cluster */
+#define MIRROR_RECEIVER_LIST_SIZE ((MIRROR_RECEIVERS_MAX) * 64)
+#define MIRROR_NODE_LIST_SIZE     ((MIRROR_NODES_MAX) * 64)
+#define MIRROR_NAME_SIZE          256
+#define MIRROR_LINKS_MAX          8 /* maximum number of addresses of one node */
+#define MIRROR_PROBLEMS_MAX       12
 #define MIRROR_CLUSTER_ADDRESSES_SIZE (MIRROR_NODES_MAX * MIRROR_LINKS_MAX * IP_TEXT_SIZE)
 #define MIRROR_PROGRESS_SIZE          64 /* of a text such as "35% copied, about 2 min left" */
 #define MIRROR_ANY_SUCCESSOR          "*"

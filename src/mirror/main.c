@@ -368,8 +368,8 @@ static void open_listeners(void)
         if (count == 0)
                 return;
         open_listener(ip, count, mirror_main.mirror.id, on_connection, mirror_main.mirror.server);
-        open_listener(NULL, 0, lag_directory_id(mirror_main.settings.path), lag_server_handle_connection,
-                      NULL);
+        open_listener(nullptr, 0, lag_directory_id(mirror_main.settings.path), lag_server_handle_connection,
+                      nullptr);
 }
 
 static void init_mirror(void)
@@ -394,9 +394,9 @@ static void init_mirror(void)
         m->replica_socket = -1;
         m->wakeup_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
         m->busy_files = busy_files_new();
-        pthread_mutex_init(&m->lock, NULL);
+        pthread_mutex_init(&m->lock, nullptr);
         if (sodium_hex2bin(m->secret, sizeof(m->secret), mirror_main.settings.secret,
-                           strlen(mirror_main.settings.secret), NULL, NULL, NULL) != 0)
+                           strlen(mirror_main.settings.secret), nullptr, nullptr, nullptr) != 0)
                 fatal_error(
                         "internal error: haven-mirror received an invalid replication key from the haven process that started it");
         memcpy(serve.secret[0].bytes, m->secret, sizeof(m->secret));

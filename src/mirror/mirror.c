@@ -24,7 +24,7 @@ int64_t mirror_now_ms(void)
 int mirror_start_thread(void *(*run)(void *user), void *user)
 {
         pthread_t thread;
-        int error = pthread_create(&thread, NULL, run, user);
+        int error = pthread_create(&thread, nullptr, run, user);
 
         return error ? -error : -pthread_detach(thread);
 }

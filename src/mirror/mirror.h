@@ -196,7 +196,7 @@ bool history_keeps_fork(struct mirror *m, const struct timelines *theirs, uint64
  * only this process has restarted within the same epoch, `*ret_before` is the timeline that the new one
  * continues; otherwise it is 0. Returns 0 or a negative errno. */
 [[nodiscard]] int history_begin_timeline(struct mirror *m, uint64_t heard, uint64_t *ret_line,
-                           struct timelines *ret_history, uint64_t *ret_before);
+                                         struct timelines *ret_history, uint64_t *ret_before);
 
 /* The main functions of the two roles (primary/primary.h, replica/replica.h). Both return when `stop` is set.
  * primary_role_run() also returns after the orderly shutdown that `shutdown_requested` requests. */

@@ -88,10 +88,10 @@ static const struct config_setting *find_option(const char *name)
 {
         const struct config_setting *w;
 
-        for (size_t i = 0; (w = schema_next_setting("mirror", NULL, &i));)
+        for (size_t i = 0; (w = schema_next_setting("mirror", nullptr, &i));)
                 if (config_receiver_setting_name(w) && strcmp(config_receiver_setting_name(w), name) == 0)
                         return w;
-        return NULL;
+        return nullptr;
 }
 
 static void set_option(struct config_tree *t, const struct config_entry *e, const struct config_setting *w,
@@ -113,12 +113,12 @@ static void set_option(struct config_tree *t, const struct config_entry *e, cons
 static void parse_options(struct config_tree *t, const struct config_entry *section,
                           struct mirror_options *ret)
 {
-        struct config_resource r = {.kind = RESOURCE_MIRROR, .mirror = {.receivers = NULL}};
+        struct config_resource r = {.kind = RESOURCE_MIRROR, .mirror = {.receivers = nullptr}};
         struct setting_target to = {.object = &r};
         const struct config_setting *w;
         char why[256];
 
-        for (size_t i = 0; (w = schema_next_setting("mirror", NULL, &i));)
+        for (size_t i = 0; (w = schema_next_setting("mirror", nullptr, &i));)
                 if (config_receiver_setting_name(w) && w->default_value[0])
                         (void)w->type->parse(w, &to, w->default_value, why, sizeof(why));
         for (size_t i = 0; i < section->child_count; i++)
@@ -230,7 +230,7 @@ static int receiver_config_read(const char *path, struct receiver_config *ret_fi
         struct config_tree t;
 
         *ret_file = (struct receiver_config){.address = "0.0.0.0"};
-        config_tree_init(&t, NULL);
+        config_tree_init(&t, nullptr);
         config_tree_parse_file(&t, path);
         if (stat(path, &st) == 0 && st.st_mode & 077)
                 config_error(&t, (struct config_location){0},
@@ -327,7 +327,7 @@ static int exec_mirror_child(int socket, const void *user)
         sigset_t none;
 
         sigemptyset(&none);
-        sigprocmask(SIG_SETMASK, &none, NULL);
+        sigprocmask(SIG_SETMASK, &none, nullptr);
         setenv("HAVEN_RELEASE", HAVEN_VERSION, 1); /* src/base/child/version_check.c checks this variable. */
         /* A signal from the terminal should reach only the parent. The child cleans up when its socket is
          * closed. */
@@ -336,14 +336,14 @@ static int exec_mirror_child(int socket, const void *user)
                 fcntl(socket, F_SETFD, 0);
         else
                 dup2(socket, MIRROR_IPC_FD);
-        execl("/proc/self/exe", "haven-mirror", (char *)NULL);
+        execl("/proc/self/exe", "haven-mirror", (char *)nullptr);
         return EXIT_FAILURE;
 }
 
 static void start_child(struct mirror_child *k)
 {
         k->start_at = clock_now_ms(CLOCK_BOOTTIME) + RESTART_DELAY_MS;
-        k->socket = child_fork_with_socket(exec_mirror_child, NULL, SOCK_SEQPACKET, &k->pid);
+        k->socket = child_fork_with_socket(exec_mirror_child, nullptr, SOCK_SEQPACKET, &k->pid);
         if (k->socket >= 0)
                 send_initial_commands(k);
 }
@@ -351,7 +351,7 @@ static void start_child(struct mirror_child *k)
 static void stop_child(struct mirror_child *k)
 {
         cleanup_close(&k->socket);
-        for (int i = 0; k->pid > 0 && i < EXIT_POLLS_MAX && waitpid(k->pid, NULL, WNOHANG) == 0; i++)
+        for (int i = 0; k->pid > 0 && i < EXIT_POLLS_MAX && waitpid(k->pid, nullptr, WNOHANG) == 0; i++)
                 usleep(100000);
         k->pid = 0;
 }
@@ -451,17 +451,17 @@ static int mark_as_new_disk(const char *path)
 int receiver_main(int argc, char **argv)
 {
         enum { OPTION_FORCE = 256, OPTION_STATE_DIR };
-        static const struct option longs[] = {{"config", required_argument, NULL, 'c'},
-                                              {"force", required_argument, NULL, OPTION_FORCE},
-                                              {"state-dir", required_argument, NULL, OPTION_STATE_DIR},
-                                              {"help", no_argument, NULL, 'h'},
+        static const struct option longs[] = {{"config", required_argument, nullptr, 'c'},
+                                              {"force", required_argument, nullptr, OPTION_FORCE},
+                                              {"state-dir", required_argument, nullptr, OPTION_STATE_DIR},
+                                              {"help", no_argument, nullptr, 'h'},
                                               {0}};
         struct sigaction action = {.sa_handler = on_signal};
         sigset_t ending, before;
 
         self.config = DEFAULT_CONFIG_PATH;
         self.state_dir = DEFAULT_STATE_DIR;
-        for (int option; (option = getopt_long(argc, argv, "c:h", longs, NULL)) != -1;)
+        for (int option; (option = getopt_long(argc, argv, "c:h", longs, nullptr)) != -1;)
                 switch (option) {
                 case 'c': self.config = optarg; break;
                 case OPTION_STATE_DIR: self.state_dir = optarg; break;
@@ -474,7 +474,7 @@ int receiver_main(int argc, char **argv)
                         argv[optind]);
                 return 2;
         }
-        if (receiver_config_read(self.config, &self.file, config_error_to_stderr, NULL) < 0)
+        if (receiver_config_read(self.config, &self.file, config_error_to_stderr, nullptr) < 0)
                 return 2;
         if (directory_create(self.state_dir, 0700) < 0) {
                 log_error(
@@ -488,8 +488,8 @@ int receiver_main(int argc, char **argv)
         sigaddset(&ending, SIGTERM);
         sigaddset(&ending, SIGINT);
         sigprocmask(SIG_BLOCK, &ending, &before);
-        sigaction(SIGTERM, &action, NULL);
-        sigaction(SIGINT, &action, NULL);
+        sigaction(SIGTERM, &action, nullptr);
+        sigaction(SIGINT, &action, nullptr);
         supervise_children(&before);
         return EXIT_SUCCESS;
 }

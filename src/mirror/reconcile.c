@@ -91,7 +91,7 @@ static void close_tree(void)
 {
         scratch_remove(mirror_main.settings.path);
         file_events_free(mirror_main.mirror.file_events);
-        mirror_main.mirror.file_events = NULL;
+        mirror_main.mirror.file_events = nullptr;
         tree_close(&mirror_main.mirror.tree);
         mirror_main.mirror.fully_scanned = false;
         path_set_clear(&mirror_main.mirror.dirty_paths);
@@ -141,7 +141,7 @@ static bool try_open_tree(void)
                         "%s: haven scans the directory for changes periodically, because change notification is unavailable: %s",
                         m->tree.path, strerror(errno));
         (void)content_detect_fine_timestamps(m->tree.work_fd[WORK_DIR_STAGING]);
-        mirror_init_hash_seed(m, NULL);
+        mirror_init_hash_seed(m, nullptr);
         mirror_main.reboot = history_verify_after_reboot(m);
         mirror_main.rebooted = manifest_get_number(m->manifest, "opened");
         m->status.position = history_get_position(m);
@@ -233,7 +233,7 @@ static void *run_role_thread(void *user)
         }
         atomic_store(&mirror_main.ended, true);
         mirror_wake_main_thread(&mirror_main.mirror);
-        return NULL;
+        return nullptr;
 }
 
 /* Sets the rank of the timeline that this node is about to begin (mirror rule M32). */
@@ -294,7 +294,7 @@ static void start_role_thread(enum mirror_goal goal)
         pthread_attr_t attributes;
         pthread_attr_init(&attributes);
         pthread_attr_setstacksize(&attributes, (size_t)(ITEM_PATH_SIZE / 2) * 4 * ITEM_PATH_SIZE);
-        if (pthread_create(&mirror_main.thread, &attributes, run_role_thread, NULL) != 0)
+        if (pthread_create(&mirror_main.thread, &attributes, run_role_thread, nullptr) != 0)
                 mirror_main.running_role = MIRROR_GOAL_IDLE;
         pthread_attr_destroy(&attributes);
 }
@@ -356,7 +356,7 @@ static void *run_probe_thread(void *user)
         atomic_store(&mirror_main.probing, false);
         if (error)
                 mirror_wake_main_thread(&mirror_main.mirror);
-        return NULL;
+        return nullptr;
 }
 
 /* Returns false if the file system has failed or has become read-only (mirror rule M35). The test runs in its
@@ -410,7 +410,7 @@ void mirror_reconcile_role(void)
         if (mirror_main.running_role != MIRROR_GOAL_IDLE && is_manifest_rebuild_due())
                 mirror_stop_role(m);
         if (mirror_main.running_role != MIRROR_GOAL_IDLE && atomic_load(&mirror_main.ended)) {
-                pthread_join(mirror_main.thread, NULL);
+                pthread_join(mirror_main.thread, nullptr);
                 mirror_main.running_role = MIRROR_GOAL_IDLE;
         }
         execute_operator_command();

@@ -78,14 +78,14 @@ int connection_read_into_buffer(struct control_connection *c)
 
 json_t *connection_next_line(struct control_connection *c, bool *ret_bad)
 {
-        const char *newline = c->used ? memchr(c->input, '\n', c->used) : NULL;
+        const char *newline = c->used ? memchr(c->input, '\n', c->used) : nullptr;
         json_t *json;
 
         *ret_bad = false;
         if (!newline)
-                return NULL;
+                return nullptr;
         size_t n = (size_t)(newline - c->input);
-        json = json_loadb(c->input, n, 0, NULL);
+        json = json_loadb(c->input, n, 0, nullptr);
         c->used -= n + 1;
         memmove(c->input, c->input + n + 1, c->used);
         *ret_bad = !json;
@@ -106,7 +106,7 @@ int connection_receive(struct control_connection *c, json_t **ret_line)
 
 json_t *connection_request(struct control_connection *c, json_t *request, int timeout_s)
 {
-        json_t *response = NULL;
+        json_t *response = nullptr;
 
         connection_set_timeout(c, timeout_s);
         if (connection_send(c, request) == 0)

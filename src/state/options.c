@@ -29,14 +29,14 @@ static const char usage[] =
 enum { OPTION_RUN_DIR = 256, OPTION_STATE_DIR, OPTION_VERSION, OPTION_CAN_TAKE_OVER };
 
 static const struct option long_options[] = {
-        {"config", required_argument, NULL, 'c'},
-        {"node", required_argument, NULL, 'n'},
-        {"foreground", no_argument, NULL, 'f'},
-        {"run-dir", required_argument, NULL, OPTION_RUN_DIR},
-        {"state-dir", required_argument, NULL, OPTION_STATE_DIR},
-        {"can-take-over", required_argument, NULL, OPTION_CAN_TAKE_OVER},
-        {"help", no_argument, NULL, 'h'},
-        {"version", no_argument, NULL, OPTION_VERSION},
+        {"config", required_argument, nullptr, 'c'},
+        {"node", required_argument, nullptr, 'n'},
+        {"foreground", no_argument, nullptr, 'f'},
+        {"run-dir", required_argument, nullptr, OPTION_RUN_DIR},
+        {"state-dir", required_argument, nullptr, OPTION_STATE_DIR},
+        {"can-take-over", required_argument, nullptr, OPTION_CAN_TAKE_OVER},
+        {"help", no_argument, nullptr, 'h'},
+        {"version", no_argument, nullptr, OPTION_VERSION},
         {0},
 };
 
@@ -95,7 +95,7 @@ enum options_result options_parse(int argc, char **argv, FILE *out, FILE *errors
 
         optind = 0; /* Resets glibc's parser, for tests that parse more than once. */
         opterr = 0;
-        while ((option = getopt_long(argc, argv, ":c:n:fh", long_options, NULL)) != -1) {
+        while ((option = getopt_long(argc, argv, ":c:n:fh", long_options, nullptr)) != -1) {
                 switch (option) {
                 case 'c': good = parse_path_option(optarg, "configuration", o.config, errors) && good; break;
                 case 'n': good = parse_node_option(optarg, o.node, errors) && good; break;
@@ -152,5 +152,5 @@ void options_to_argv(const struct daemon_options *o, const char *program,
                 argv[n++] = (char *)"--can-take-over";
                 argv[n++] = layout;
         }
-        argv[n] = NULL;
+        argv[n] = nullptr;
 }

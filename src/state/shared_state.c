@@ -30,14 +30,14 @@ static_assert(sizeof(struct shared_state) <= SHARED_STATE_SIZE,
 /* Maps the memfd of the shared memory state. Returns NULL and sets errno on failure. */
 static struct shared_state *map_memfd(int fd)
 {
-        void *l = mmap(NULL, SHARED_STATE_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+        void *l = mmap(nullptr, SHARED_STATE_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
 
-        return l == MAP_FAILED ? NULL : (struct shared_state *)l;
+        return l == MAP_FAILED ? nullptr : (struct shared_state *)l;
 }
 
 int shared_state_create(uint64_t boot, struct shared_state **ret_ledger, int *ret_fd)
 {
-        struct shared_state *shared = NULL;
+        struct shared_state *shared = nullptr;
         auto_close int fd = memfd_create("haven-ledger", MFD_CLOEXEC | MFD_ALLOW_SEALING);
 
         if (fd == -1)
@@ -127,7 +127,7 @@ static bool should_evict_first(const struct shared_state *shared, const struct s
  * still configured, haven-core records its sealed epoch again at the next event. */
 static struct shared_group *find_entry_to_evict(struct shared_state *shared)
 {
-        struct shared_group *oldest = NULL;
+        struct shared_group *oldest = nullptr;
 
         for (size_t i = 0; i < GROUPS_MAX; i++) {
                 struct shared_group *g = &shared->group[i];
@@ -140,7 +140,7 @@ static struct shared_group *find_entry_to_evict(struct shared_state *shared)
 
 struct shared_group *shared_group_find_or_add(struct shared_state *shared, uint32_t group)
 {
-        struct shared_group *unused = NULL;
+        struct shared_group *unused = nullptr;
 
         for (size_t i = 0; i < GROUPS_MAX; i++) {
                 if (shared->group[i].group == group)
@@ -148,7 +148,7 @@ struct shared_group *shared_group_find_or_add(struct shared_state *shared, uint3
                 if (shared->group[i].group == 0 && !unused)
                         unused = &shared->group[i];
         }
-        if (!unused && (unused = find_entry_to_evict(shared)) != NULL) {
+        if (!unused && (unused = find_entry_to_evict(shared)) != nullptr) {
                 unused->epoch_term = unused->epoch_n = 0;
                 unused->sealed_term = unused->sealed_n = 0;
                 *shared_group_sync_set_request(shared, unused) = (struct shared_sync_set_request){0};
@@ -245,7 +245,7 @@ struct shared_address *shared_address_find(struct shared_state *shared, const st
                     a->prefix == prefix && a->ifindex == ifindex)
                         return a;
         }
-        return NULL;
+        return nullptr;
 }
 
 struct shared_address *shared_address_mark_held(struct shared_state *shared, const struct ip *ip,
@@ -254,7 +254,7 @@ struct shared_address *shared_address_mark_held(struct shared_state *shared, con
         struct shared_address *a = shared_address_find(shared, ip, prefix, ifindex);
 
         if (a)
-                return shared_entry_get_state(&a->state) == SHARED_ENTRY_HELD ? a : NULL;
+                return shared_entry_get_state(&a->state) == SHARED_ENTRY_HELD ? a : nullptr;
         bool watched = shared_state_has_held_entry(shared);
         for (size_t i = 0; i < SHARED_ADDRESS_CAPACITY; i++) {
                 a = shared_address_at(shared, i);
@@ -269,7 +269,7 @@ struct shared_address *shared_address_mark_held(struct shared_state *shared, con
                         shared_state_wake_supervisor(shared);
                 return a;
         }
-        return NULL;
+        return nullptr;
 }
 
 bool shared_address_begin_release(struct shared_address *a)

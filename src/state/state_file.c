@@ -67,7 +67,7 @@ enum state_field {
 static void compute_hash(const uint8_t *bytes, size_t n, uint8_t out[static STATE_HASH_SIZE])
 {
         /* This cannot fail for these sizes, and needs no sodium_init(). */
-        crypto_generichash(out, STATE_HASH_SIZE, bytes, n, NULL, 0);
+        crypto_generichash(out, STATE_HASH_SIZE, bytes, n, nullptr, 0);
 }
 
 static int put_replicated_state(struct writer *w, const struct document *d)
@@ -184,21 +184,21 @@ static const char *decode_field(uint8_t tag, struct reader *r, struct persistent
         case STATE_FIELD_HISTORY: get_history(r, &s->history); break;
         case STATE_FIELD_DOCUMENT:
                 return document_decode(r->at, reader_remaining(r), &s->document) == 0
-                               ? NULL
+                               ? nullptr
                                : "corrupt: cannot decode the replicated cluster state";
         default:
                 return tag & FIELD_REQUIRED
                                ? "written by a newer release of haven, with fields that this release does "
                                  "not support"
-                               : NULL;
+                               : nullptr;
         }
         return r->failed || reader_remaining(r) > 0 ? "corrupt: the content does not match the file format"
-                                                    : NULL;
+                                                    : nullptr;
 }
 
 static const char *decode_fields(struct reader *r, struct persistent_state *s)
 {
-        const char *wrong = NULL;
+        const char *wrong = nullptr;
         struct reader content;
         unsigned seen = 0;
 
@@ -352,7 +352,7 @@ int state_lock(const char *dir)
 static int write_initial_state(const char *dir, const char *node, char text[static STATE_ERROR_SIZE])
 {
         struct persistent_state s = {.valid = true, .voted_for = NODE_NONE};
-        uint64_t old, now = (uint64_t)time(NULL);
+        uint64_t old, now = (uint64_t)time(nullptr);
 
         text_copy(s.node, sizeof(s.node), node);
         /* If the boot count file is missing or corrupt, `old` is 0, and the current time becomes the new boot
@@ -390,11 +390,11 @@ static int remove_all_replica_states(const char *dir, char text[static STATE_ERR
 {
         char path[PATH_SIZE];
         int error = path_database_state_dir(dir, path);
-        auto_closedir DIR *all = error ? NULL : opendir(path);
+        auto_closedir DIR *all = error ? nullptr : opendir(path);
 
         if (!error && !all && errno != ENOENT)
                 error = -errno;
-        for (struct dirent *e; !error && all && (e = readdir(all)) != NULL;)
+        for (struct dirent *e; !error && all && (e = readdir(all)) != nullptr;)
                 if (e->d_name[0] != '.')
                         error = remove_replica_state(dirfd(all), e->d_name);
         if (error)

@@ -50,7 +50,8 @@ struct persistent_state {
 /* Reads `dir`/cluster. Returns 0, -ENOENT if the file does not exist, -EBADMSG if it is corrupt or has an
  * unsupported format, or another negative errno. After an error, `text` names the file and the problem, and
  * *ret_state is unchanged. The caller should then continue as a node without state. */
-[[nodiscard]] int state_load(const char *dir, struct persistent_state *ret_state, char text[static STATE_ERROR_SIZE]);
+[[nodiscard]] int state_load(const char *dir, struct persistent_state *ret_state,
+                             char text[static STATE_ERROR_SIZE]);
 
 /* Durably replaces `dir`/cluster. Uses no global state, so a worker thread may call it, but two calls for the
  * same `dir` must not overlap. Returns 0 or a negative errno. After an error, the file still has the old
@@ -65,4 +66,5 @@ struct persistent_state {
  *
  * Returns 0, -EEXIST if a state exists and `force` is false, -EBUSY if a running havend uses the state, or
  * another negative errno. After an error, `text` describes the problem and its remedy. */
-[[nodiscard]] int state_init(const char *dir, const char *node, bool force, char text[static STATE_ERROR_SIZE]);
+[[nodiscard]] int state_init(const char *dir, const char *node, bool force,
+                             char text[static STATE_ERROR_SIZE]);

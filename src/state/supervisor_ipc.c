@@ -86,7 +86,7 @@ void supervisor_set_timerfd(int fd, instant due)
                 /* Add 1 ns, because a time of zero would disarm the timer. */
                 spec.it_value.tv_nsec = due.us % 1000000 * 1000 + 1;
         }
-        timerfd_settime(fd, TFD_TIMER_ABSTIME, &spec, NULL);
+        timerfd_settime(fd, TFD_TIMER_ABSTIME, &spec, nullptr);
 }
 
 void supervisor_detach_stdio(void)

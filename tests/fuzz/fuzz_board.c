@@ -67,7 +67,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         struct notification notice;
 
         if (!config)
-                config = config_parse(text, "text", on_mistake, NULL);
+                config = config_parse(text, "text", on_mistake, nullptr);
         struct watches *w = watches_new(config);
         assert(b && file && w);
         if (alert_state_merge_update(b, 3, data, n, on_changed, w) == 0) {
@@ -88,7 +88,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
                 assert(notification_encode(&notice, bytes) <= NOTIFICATION_RECORD_MAX);
         }
         watches_set_run_locally(w, 0, true, &time);
-        (void)watches_send_due_notifications(w, &time, on_notice, NULL);
+        (void)watches_send_due_notifications(w, &time, on_notice, nullptr);
         watches_free(w);
         alert_state_free(b);
         alert_state_free(file);

@@ -19,7 +19,7 @@ static void on_mistake(void *user, const char *file, int line, const char *text)
 
 static char *print(const struct config *c)
 {
-        char *text = NULL;
+        char *text = nullptr;
         size_t size = 0;
         FILE *to = open_memstream(&text, &size);
 
@@ -50,7 +50,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 
         assert(text);
         struct config *c = config_parse(text, "fuzz", on_mistake, &mistakes);
-        assert((c == NULL) == (mistakes > 0));
+        assert((c == nullptr) == (mistakes > 0));
         if (c)
                 try_again(c);
         config_free(c);

@@ -24,7 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
                 assert(first.settings.self < DATA_NODES_MAX && first.settings.data[0] == '/');
                 written = data_settings_encode(&first.settings, text, sizeof(text));
                 assert(written == 0 ||
-                       data_message_decode(NULL, text, written, &again) == DATA_MESSAGE_SETTINGS);
+                       data_message_decode(nullptr, text, written, &again) == DATA_MESSAGE_SETTINGS);
                 break;
         case DATA_MESSAGE_DESIRED_STATE:
                 assert(first.desired.goal < DATA_GOAL_COUNT &&
@@ -37,7 +37,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
                 break;
         case DATA_MESSAGE_OBSERVED_STATE:
                 assert((first.observed.complete & ~first.observed.waits) == 0 &&
-                       memchr(first.observed.text, '\0', DATA_TEXT_SIZE) != NULL);
+                       memchr(first.observed.text, '\0', DATA_TEXT_SIZE) != nullptr);
                 written = data_observed_state_encode(&settings, &first.observed, text, sizeof(text));
                 assert(written > 0 &&
                        data_message_decode(&settings, text, written, &again) == DATA_MESSAGE_OBSERVED_STATE);

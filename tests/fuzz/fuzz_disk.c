@@ -32,7 +32,7 @@ static void mend(uint8_t *record, size_t n, size_t head)
 {
         crypto_generichash_state s;
 
-        crypto_generichash_init(&s, NULL, 0, 16);
+        crypto_generichash_init(&s, nullptr, 0, 16);
         crypto_generichash_update(&s, record, head - 16);
         crypto_generichash_update(&s, record + head, n - head);
         crypto_generichash_final(&s, record + head - 16, 16);

@@ -12,14 +12,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
-        json_auto_t *tree = json_loadb((const char *)data, n, 0, NULL);
+        json_auto_t *tree = json_loadb((const char *)data, n, 0, nullptr);
         const char *path;
         json_t *entry;
 
         if (!file_tree_is_valid(tree, "/etc/app"))
                 return 0;
-        json_object_foreach(tree, path, entry)
-        {
+        json_object_foreach (tree, path, entry) {
                 const char *closed = PATH_FORMAT("%s/", path);
                 const char *parent = PATH_FORMAT("%.*s", (int)(strrchr(path, '/') - path), path);
 

@@ -37,7 +37,7 @@ static void feed(struct result *r, const char *bytes, size_t n)
         assert(input.start + input.size == bytes + n);
         assert(r->event != HTTP_NEED_MORE || input.size == 0);
         assert(r->event != HTTP_COMPLETE || r->has_headers);
-        assert((r->event == HTTP_MALFORMED) == (r->response.error != NULL));
+        assert((r->event == HTTP_MALFORMED) == (r->response.error != nullptr));
         r->consumed += n - input.size;
 }
 
@@ -56,8 +56,8 @@ static void parse_url(const char *bytes, size_t n)
         char *text = strndup(bytes, n);
         struct http_url url;
 
-        if (text != NULL && http_url_parse(text, &url)) {
-                assert(url.port > 0 && url.authority_size > 0 && strpbrk(text, " \r\n") == NULL);
+        if (text != nullptr && http_url_parse(text, &url)) {
+                assert(url.port > 0 && url.authority_size > 0 && strpbrk(text, " \r\n") == nullptr);
                 assert(url.target + url.target_size <= text + strlen(text));
         }
         free(text);

@@ -54,7 +54,7 @@ static void try_inquiry(const uint8_t *data, size_t n)
 
         if (witness_request_decode(data, n, &q) == PACKET_ACCEPTED) {
                 assert(q.document_size <= DOCUMENT_BYTES_MAX && q.from != 0 && q.type <= ARBITER_RENEW);
-                assert((q.version.n != 0) == (q.document != NULL));
+                assert((q.version.n != 0) == (q.document != nullptr));
                 assert(witness_request_encode(&q, again, sizeof(again)) > 0);
         }
         if (witness_reply_decode(data, n, &a) == PACKET_ACCEPTED) {

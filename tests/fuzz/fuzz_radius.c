@@ -20,8 +20,8 @@ static void sign(uint8_t *bytes, size_t n, const struct radius_request *r)
         memcpy(bytes + 4, r->authenticator, RADIUS_DIGEST_SIZE);
         memcpy(text, bytes, n);
         for (size_t i = 0; i < 6; i++)
-                text[n + i] = (uint8_t) "secret"[i];
-        EVP_Digest(text, n + 6, bytes + 4, NULL, EVP_md5(), NULL);
+                text[n + i] = (uint8_t)"secret"[i];
+        EVP_Digest(text, n + 6, bytes + 4, nullptr, EVP_md5(), nullptr);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)

@@ -18,7 +18,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         assert(strnlen(t.user, TRAP_NAME_SIZE) < TRAP_NAME_SIZE &&
                strnlen(t.password, TRAP_NAME_SIZE) < TRAP_NAME_SIZE);
         assert(strnlen(t.summary, PROBE_MESSAGE_SIZE) < PROBE_MESSAGE_SIZE &&
-               strpbrk(t.summary, "\r\n") == NULL);
+               strpbrk(t.summary, "\r\n") == nullptr);
         assert(t.status >= 0 && t.status <= 255);
         return 0;
 }

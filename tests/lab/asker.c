@@ -191,24 +191,24 @@ static const char *claim_of(const uint8_t *frame, size_t size)
         const uint8_t *body = frame + sizeof(*head);
 
         if (size < sizeof(*head) + sizeof(struct iphdr))
-                return NULL;
+                return nullptr;
         size -= sizeof(*head);
         switch (ntohs(head->ether_type)) {
         case ETHERTYPE_ARP:
                 return size >= sizeof(struct ether_arp) &&
                                        memcmp(((const struct ether_arp *)body)->arp_spa, &address4, 4) == 0
                                ? "arp"
-                               : NULL;
-        case ETHERTYPE_IP: return ((const struct iphdr *)body)->saddr == address4.s_addr ? "ip" : NULL;
+                               : nullptr;
+        case ETHERTYPE_IP: return ((const struct iphdr *)body)->saddr == address4.s_addr ? "ip" : nullptr;
         case ETHERTYPE_IPV6: break;
-        default: return NULL;
+        default: return nullptr;
         }
         const struct ip6_hdr *ip = (const struct ip6_hdr *)body;
         const struct nd_neighbor_advert *nd = (const struct nd_neighbor_advert *)(ip + 1);
         if (size >= sizeof(*ip) + sizeof(*nd) && ip->ip6_nxt == IPPROTO_ICMPV6 &&
             nd->nd_na_type == ND_NEIGHBOR_ADVERT && memcmp(&nd->nd_na_target, &address6, 16) == 0)
                 return "nd";
-        return size >= sizeof(*ip) && memcmp(&ip->ip6_src, &address6, 16) == 0 ? "ip6" : NULL;
+        return size >= sizeof(*ip) && memcmp(&ip->ip6_src, &address6, 16) == 0 ? "ip6" : nullptr;
 }
 
 static void hear(int fd)
@@ -297,7 +297,7 @@ static void run(int fd, int64_t interval_us)
                 }
                 now = now_us();
                 struct timespec wait = {0, due > now ? (due - now) * 1000 : 0};
-                if (ppoll(&p, port != 0, &wait, NULL) >= 0)
+                if (ppoll(&p, port != 0, &wait, nullptr) >= 0)
                         hear(fd);
         }
         hear(fd);

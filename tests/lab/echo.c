@@ -65,7 +65,7 @@ static void answer_datagram(int fd, const char *name)
         iov.iov_len = (size_t)n;
         /* the control data received (destination and interface) says the source to send from; the interface
          * is left to the routing table */
-        for (struct cmsghdr *c = CMSG_FIRSTHDR(&message); c != NULL; c = CMSG_NXTHDR(&message, c)) {
+        for (struct cmsghdr *c = CMSG_FIRSTHDR(&message); c != nullptr; c = CMSG_NXTHDR(&message, c)) {
                 if (c->cmsg_level == IPPROTO_IPV6 && c->cmsg_type == IPV6_PKTINFO) {
                         struct in6_pktinfo info;
 
@@ -79,7 +79,7 @@ static void answer_datagram(int fd, const char *name)
 
 static void answer_connection(int listener, const char *name)
 {
-        int fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
+        int fd = accept4(listener, nullptr, nullptr, SOCK_CLOEXEC);
         struct pollfd p = {.fd = fd, .events = POLLIN};
         char request[REQUEST_MAX], text[256];
         ssize_t n;

@@ -44,14 +44,14 @@
 
 static void mount_fs(const char *type, const char *where)
 {
-        if (mount(type, where, type, MS_NOSUID | MS_NODEV, NULL) == -1)
+        if (mount(type, where, type, MS_NOSUID | MS_NODEV, nullptr) == -1)
                 die("cannot mount %s on %s", type, where);
 }
 
 static void bind_path(const char *from, const char *to, unsigned long flags)
 {
-        if (mount(from, to, NULL, MS_BIND | MS_REC, NULL) == -1 ||
-            mount(NULL, to, NULL, MS_REMOUNT | MS_BIND | flags, NULL) == -1)
+        if (mount(from, to, nullptr, MS_BIND | MS_REC, nullptr) == -1 ||
+            mount(nullptr, to, nullptr, MS_REMOUNT | MS_BIND | flags, nullptr) == -1)
                 die("cannot bind %s to %s", from, to);
 }
 
@@ -62,7 +62,7 @@ static void mount_disk(const char *image, const char *where)
         pid_t pid = fork();
 
         if (pid == 0) {
-                execl("/bin/mount", "mount", "-o", "loop,errors=remount-ro", image, where, NULL);
+                execl("/bin/mount", "mount", "-o", "loop,errors=remount-ro", image, where, nullptr);
                 _exit(1);
         }
         if (pid == -1 || waitpid(pid, &status, 0) == -1 || status != 0) {
@@ -80,22 +80,22 @@ static void mount_extra(char *word)
         char *colon = strchr(word, ':');
         char *from;
 
-        if (colon != NULL && strncmp(word, "tmpfs:", 6) == 0) {
+        if (colon != nullptr && strncmp(word, "tmpfs:", 6) == 0) {
                 if (mount("tmpfs", colon + 1, "tmpfs", MS_NOSUID | MS_NODEV, "mode=755") == -1 &&
                     errno != ENOENT)
                         die("cannot mount tmpfs on %s", colon + 1);
                 return;
         }
-        if (colon != NULL && (disk || view || strncmp(word, "bind:", 5) == 0)) {
+        if (colon != nullptr && (disk || view || strncmp(word, "bind:", 5) == 0)) {
                 from = colon + 1;
                 colon = strchr(from, ':');
-                if (colon != NULL) {
+                if (colon != nullptr) {
                         *colon = '\0';
                         if (disk)
                                 mount_disk(from, colon + 1);
                         else if (view)
                                 bind_path(from, colon + 1, MS_RDONLY);
-                        else if (mount(from, colon + 1, NULL, MS_BIND, NULL) == -1)
+                        else if (mount(from, colon + 1, nullptr, MS_BIND, nullptr) == -1)
                                 die("cannot bind %s to %s", from, colon + 1);
                         return;
                 }
@@ -110,16 +110,16 @@ static char **enter_root(char **extra)
 {
         char **word = extra;
 
-        while (*word != NULL && strncmp(*word, "root:", 5) != 0)
+        while (*word != nullptr && strncmp(*word, "root:", 5) != 0)
                 word++;
-        if (*word == NULL)
+        if (*word == nullptr)
                 return extra;
         const char *root = *word + 5;
-        if (mount(root, root, NULL, MS_BIND | MS_REC, NULL) == -1)
+        if (mount(root, root, nullptr, MS_BIND | MS_REC, nullptr) == -1)
                 die("cannot bind %s", root);
         for (; extra < word; extra++)
                 mount_extra(*extra);
-        if (chdir(root) == -1 || mount("/dev", "dev", NULL, MS_BIND | MS_REC, NULL) == -1 ||
+        if (chdir(root) == -1 || mount("/dev", "dev", nullptr, MS_BIND | MS_REC, nullptr) == -1 ||
             syscall(SYS_pivot_root, ".", ".") == -1 || umount2(".", MNT_DETACH) == -1)
                 die("cannot make %s the root", root);
         return word + 1;
@@ -133,7 +133,7 @@ struct kept {
 /* Takes the "keep:DIR" words; `kept` ends with a NULL path. Returns the words that are left. */
 static char **open_kept(char **extra, struct kept kept[static KEPT_MAX + 1])
 {
-        for (int i = 0; i < KEPT_MAX && *extra != NULL && strncmp(*extra, "keep:", 5) == 0; i++, extra++) {
+        for (int i = 0; i < KEPT_MAX && *extra != nullptr && strncmp(*extra, "keep:", 5) == 0; i++, extra++) {
                 kept[i].path = *extra + 5;
                 kept[i].tree =
                         open_tree(AT_FDCWD, kept[i].path, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE);
@@ -165,7 +165,7 @@ static void restore_kept(const struct kept *k)
         if (stat(k->path, &found) == -1 || found.st_dev != wanted.st_dev || found.st_ino != wanted.st_ino) {
                 make_directories(k->path);
                 if (move_mount(k->tree, "", AT_FDCWD, k->path, MOVE_MOUNT_F_EMPTY_PATH) == -1 ||
-                    mount(NULL, k->path, NULL, MS_REMOUNT | MS_BIND | MS_RDONLY, NULL) == -1)
+                    mount(nullptr, k->path, nullptr, MS_REMOUNT | MS_BIND | MS_RDONLY, nullptr) == -1)
                         die("cannot mount %s again", k->path);
         }
         close(k->tree);
@@ -224,11 +224,11 @@ static void confine(void)
         bind_path("/proc/sys/net", "/proc/sys/net", 0);
         bind_path("/proc/sys", "/proc/sys", MS_RDONLY);
         make_own_boot_id();
-        if (mount(NULL, "/sys", NULL, MS_REMOUNT | MS_BIND | MS_RDONLY, NULL) == -1 ||
+        if (mount(nullptr, "/sys", nullptr, MS_REMOUNT | MS_BIND | MS_RDONLY, nullptr) == -1 ||
             chmod("/run", 0755) == -1)
                 die("cannot protect /sys and /run");
         /* As on a real machine, services with their own mount namespace see later mounts. */
-        if (mount(NULL, "/", NULL, MS_REC | MS_SHARED, NULL) == -1)
+        if (mount(nullptr, "/", nullptr, MS_REC | MS_SHARED, nullptr) == -1)
                 die("cannot make / shared");
         for (size_t i = 0; i < sizeof host_only / sizeof host_only[0]; i++)
                 if (prctl(PR_CAPBSET_DROP, host_only[i]) == -1)
@@ -241,9 +241,9 @@ static void become_systemd(const char *unit, bool has_journal)
 {
         char word[128];
         char *argv[] = {"systemd", word, has_journal ? "--log-target=journal" : "--log-target=null",
-                        "--show-status=0", NULL};
+                        "--show-status=0", nullptr};
         char *environment[] = {"container=haven-lab", "PATH=/usr/local/sbin:/usr/sbin:/usr/bin:/sbin:/bin",
-                               NULL};
+                               nullptr};
 
         snprintf(word, sizeof word, "--unit=%s", unit);
         execve("/lib/systemd/systemd", argv, environment);
@@ -259,7 +259,7 @@ static void machine(const char *name, bool own_cgroups, char **extra, int tell)
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         if (setsid() == -1 || sethostname(name, strlen(name)) == -1)
                 die("%s", name);
-        if (mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == -1)
+        if (mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) == -1)
                 die("cannot make / private");
         extra = enter_root(open_kept(extra, kept));
         mount_fs("proc", "/proc");
@@ -268,7 +268,7 @@ static void machine(const char *name, bool own_cgroups, char **extra, int tell)
                 mount_fs("cgroup2", "/sys/fs/cgroup");
         mount_fs("tmpfs", "/run");
         mount_fs("tmpfs", "/dev/shm"); /* what a killed PostgreSQL leaves there would stay on the host */
-        for (; *extra != NULL && strncmp(*extra, "systemd:", 8) != 0; extra++) {
+        for (; *extra != nullptr && strncmp(*extra, "systemd:", 8) != 0; extra++) {
                 if (strcmp(*extra, "confined") == 0)
                         confined = true;
                 else
@@ -276,14 +276,14 @@ static void machine(const char *name, bool own_cgroups, char **extra, int tell)
         }
         if (confined)
                 confine();
-        for (const struct kept *k = kept; k->path != NULL; k++)
+        for (const struct kept *k = kept; k->path != nullptr; k++)
                 restore_kept(k);
         if (chdir("/") == -1)
                 die("/");
         if (write(tell, "r", 1) == -1)
                 die("pipe");
         close(tell);
-        if (*extra != NULL)
+        if (*extra != nullptr)
                 become_systemd(*extra + 8, confined);
         bury_orphans();
 }

@@ -74,9 +74,9 @@ int main(int argc, char **argv)
                 die("%s", argv[4]);
         }
         child = pid;
-        sigaction(SIGTERM, &act, NULL);
-        sigaction(SIGINT, &act, NULL);
-        sigaction(SIGHUP, &act, NULL);
+        sigaction(SIGTERM, &act, nullptr);
+        sigaction(SIGINT, &act, nullptr);
+        sigaction(SIGHUP, &act, nullptr);
         dprintf(tell, "%ld\n", (long)pid);
         close(tell);
         while (waitpid(pid, &status, 0) == -1 && errno == EINTR)

@@ -49,7 +49,7 @@ static int connected(const char *address, uint16_t port)
 {
         struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = htons(port)};
         struct sockaddr_in6 v6 = {.sin6_family = AF_INET6, .sin6_port = htons(port)};
-        bool six = strchr(address, ':') != NULL;
+        bool six = strchr(address, ':') != nullptr;
         int fd = socket(six ? AF_INET6 : AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
         int done, on = 1;
 
@@ -164,7 +164,7 @@ static void run(int fd, int64_t interval_us)
                 }
                 now = now_us();
                 struct timespec wait = {0, due > now ? (due - now) * 1000 : 0};
-                if (ppoll(&p, 1, &wait, NULL) == 1)
+                if (ppoll(&p, 1, &wait, nullptr) == 1)
                         hear(fd);
         }
 }

@@ -54,7 +54,7 @@ static void accept_write(int fd, int record, const char *node, const char *epoch
                 return;
         n += snprintf(text + n, sizeof text - (size_t)n, " %s %s", node, epoch);
         iov.iov_len = (size_t)n;
-        for (struct cmsghdr *c = CMSG_FIRSTHDR(&message); c != NULL; c = CMSG_NXTHDR(&message, c)) {
+        for (struct cmsghdr *c = CMSG_FIRSTHDR(&message); c != nullptr; c = CMSG_NXTHDR(&message, c)) {
                 struct in_pktinfo info;
                 if (c->cmsg_level != IPPROTO_IP || c->cmsg_type != IP_PKTINFO)
                         continue;
@@ -73,7 +73,7 @@ static int serve(uint16_t port, const char *record_path)
         struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(port)};
         int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), on = 1;
 
-        if (node == NULL || epoch == NULL) {
+        if (node == nullptr || epoch == nullptr) {
                 fputs("register: HAVEN_NODE and HAVEN_EPOCH are not set: who owns what is written?\n",
                       stderr);
                 return 2;
@@ -105,7 +105,7 @@ static void hear(int fd)
                 if (n == -1)
                         continue; /* an ICMP error kept for us; each is reported once */
                 text[n] = '\0';
-                printf("ack %lld %lld %s\n", (long long)sent_us[strtoull(text, NULL, 10) % SENT_MAX],
+                printf("ack %lld %lld %s\n", (long long)sent_us[strtoull(text, nullptr, 10) % SENT_MAX],
                        (long long)arrived, text);
         }
         fflush(stdout);
@@ -132,7 +132,7 @@ static int write_for_ever(const char *address, uint16_t port, int64_t interval_u
                         due = now + interval_us;
                 }
                 struct timespec wait = {0, due > now ? (due - now) * 1000 : 0};
-                if (ppoll(&p, 1, &wait, NULL) == 1)
+                if (ppoll(&p, 1, &wait, nullptr) == 1)
                         hear(fd);
         }
         return 0;

@@ -63,6 +63,6 @@ static inline void stop_on_signals(void)
 {
         struct sigaction act = {.sa_handler = on_stop};
 
-        sigaction(SIGTERM, &act, NULL);
-        sigaction(SIGINT, &act, NULL);
+        sigaction(SIGTERM, &act, nullptr);
+        sigaction(SIGINT, &act, nullptr);
 }

@@ -17,7 +17,7 @@ __attribute__((constructor)) static void find(void)
 {
         const char *path = getenv("LAB_WALLCLOCK");
         int fd = path ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-        void *map = fd == -1 ? MAP_FAILED : mmap(NULL, sizeof(*off), PROT_READ, MAP_SHARED, fd, 0);
+        void *map = fd == -1 ? MAP_FAILED : mmap(nullptr, sizeof(*off), PROT_READ, MAP_SHARED, fd, 0);
 
         if (map != MAP_FAILED)
                 off = map;

@@ -66,14 +66,14 @@ static void print_address(const char *name, const struct nlmsghdr *h)
 {
         const struct ifaddrmsg *m = NLMSG_DATA(h);
         int left = (int)IFA_PAYLOAD(h);
-        const void *address = NULL;
+        const void *address = nullptr;
         char text[INET6_ADDRSTRLEN];
 
         for (const struct rtattr *a = IFA_RTA(m); RTA_OK(a, left); a = RTA_NEXT(a, left)) {
-                if (a->rta_type == IFA_LOCAL || (a->rta_type == IFA_ADDRESS && address == NULL))
+                if (a->rta_type == IFA_LOCAL || (a->rta_type == IFA_ADDRESS && address == nullptr))
                         address = RTA_DATA(a);
         }
-        if (address == NULL || inet_ntop(m->ifa_family, address, text, sizeof text) == NULL)
+        if (address == nullptr || inet_ntop(m->ifa_family, address, text, sizeof text) == nullptr)
                 return;
         printf("%s %s %s %u\n", name, h->nlmsg_type == RTM_NEWADDR ? "add" : "del", text, m->ifa_index);
 }
@@ -151,7 +151,7 @@ int main(int argc, char **argv)
         for (int i = 0; i < count; i++) {
                 char *equals = strchr(argv[i + 1], '=');
 
-                if (equals == NULL)
+                if (equals == nullptr)
                         return 2;
                 *equals = '\0';
                 machine[i] = (struct machine){argv[i + 1], listen_in(equals + 1)};

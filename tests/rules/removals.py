@@ -78,7 +78,7 @@ REMOVALS = [
      "        if (span_between(c->lease_missed_since, c->now).us > timeout.us)\n",
      "        if (false)\n", "leader-of-a-minority-gives-way"),
     ("echoes are taken for answers", 4, L,
-     ["const struct sent_message *s = m->ack.present ? peer_find_sent_message(p, m->ack.seq) : NULL;",
+     ["const struct sent_message *s = m->ack.present ? peer_find_sent_message(p, m->ack.seq) : nullptr;",
       "        if (!s || m->ack.term != c->state.term || s->leader_term"],
      ["const struct sent_message *s = peer_find_sent_message(p, m->echo.seq);", "        if (!s || s->leader_term"], "echo-is-no-acknowledgment"),
     ("the answer's term", 4, L,
@@ -285,7 +285,7 @@ REMOVALS = [
      "        case ARBITER_RENEW: answer->vote_conflict = highest_peer_term(v) >= request->term; break;\n"
      "        }\n"
      "        set_status_text(v",
-     "        case ARBITER_RENEW: in_the_way = NULL; break;\n        }\n        set_status_text(v", None),
+     "        case ARBITER_RENEW: in_the_way = nullptr; break;\n        }\n        set_status_text(v", None),
     ("a change on the disk restarts nothing", 21, D,
      "        if (!v->ready || changed)\n                p->changed = result->read_ended;\n",
      "        if (!v->ready)\n                p->changed = result->read_ended;\n", "disk-lost-after-renewals"),
@@ -310,7 +310,7 @@ REMOVALS = [
       "        }\n"
       "        set_status_text(v", "        case ARBITER_RENEW: return !find_denial_reason(v, request);",
       "        if (a->highest_term > c->state.term && has_state)\n                election_raise_term(c, a->highest_term);\n"],
-     ["        case ARBITER_RENEW: in_the_way = NULL; break;\n        }\n        set_status_text(v", "        case ARBITER_RENEW: return true;",
+     ["        case ARBITER_RENEW: in_the_way = nullptr; break;\n        }\n        set_status_text(v", "        case ARBITER_RENEW: return true;",
       ""], "slow-disk-lost-after-renewals"),
     ("what a strong arbiter renews counts from when its answer came", 24, M,
      "                c->arbiter.renewed = instant_max(c->arbiter.renewed, event->requested_at);",
@@ -542,7 +542,7 @@ REMOVALS = [
     ("park: a group stays parked without a failback", 43, P, "if (!why && !park_should_keep_frozen(c, g))", "if (false)", "freeze-no-failback"),
     ("park: a group that runs with a frozen one is stopped", 44, P, "if (colocated_groups_may_resume(c, g))", "if (false)", "freeze-with"),
     ("freeze: a dependent resumes after its provider has restarted", 44, "src/cluster/freeze/freeze.c",
-     "return restart_with_frozen_stop_reason(c, g);", "return NULL;", "freeze-dependent-restarts"),
+     "return restart_with_frozen_stop_reason(c, g);", "return nullptr;", "freeze-dependent-restarts"),
     ("freeze: a frozen group waits for a slow stop", 45, T, "= freeze_may_release_before_stop(c, g, a);", "= false;", "freeze-slow-stop"),
     ("flapping: the failback is not delayed", 46, "src/cluster/placement/eligibility.c", " && !is_flapping(c, g, i)", "", "failback-flapping"),
     ("new leader: a node that was isolated does not listen first", 47, "src/cluster/consensus/election.c",

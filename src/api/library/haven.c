@@ -74,7 +74,7 @@ static void unmap_status_file(struct haven *h)
                 munmap((void *)h->status_file, h->size);
         if (h->fd != -1)
                 close(h->fd);
-        h->status_file = NULL;
+        h->status_file = nullptr;
         h->fd = h->watch = -1;
 }
 
@@ -117,8 +117,8 @@ static void map_status_file(struct haven *h)
                 return;
         void *map = MAP_FAILED;
         if (fstat(h->fd, &st) == 0 && S_ISREG(st.st_mode) && (size_t)st.st_size >= sizeof(struct status_file))
-                map = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_SHARED, h->fd, 0);
-        h->status_file = map == MAP_FAILED ? NULL : map;
+                map = mmap(nullptr, (size_t)st.st_size, PROT_READ, MAP_SHARED, h->fd, 0);
+        h->status_file = map == MAP_FAILED ? nullptr : map;
         h->size = (size_t)st.st_size;
         if (!h->status_file || !is_status_file_valid(h))
                 unmap_status_file(h);
@@ -189,7 +189,7 @@ static struct status_file_group *find_group(struct status_file_group *group, uin
         for (uint32_t i = 0; i < count; i++)
                 if (strcmp(group[i].name, name) == 0)
                         return &group[i];
-        return NULL;
+        return nullptr;
 }
 
 static void fill_role(const struct status_snapshot *snapshot, const struct status_file_group *g,
@@ -222,7 +222,7 @@ static void set_wakeup_timer(struct haven *h, int64_t us)
 {
         struct itimerspec when = {.it_value = {.tv_sec = us / 1000000, .tv_nsec = us % 1000000 * 1000}};
 
-        timerfd_settime(h->timer, TFD_TIMER_ABSTIME, &when, NULL);
+        timerfd_settime(h->timer, TFD_TIMER_ABSTIME, &when, nullptr);
         h->wake_us = us;
 }
 
@@ -327,7 +327,7 @@ static struct lock_connection *find_lock(const struct haven *h, const char *name
         for (struct lock_connection *l = h->locks; l; l = l->next)
                 if (strcmp(l->name + 1, name) == 0)
                         return l;
-        return NULL;
+        return nullptr;
 }
 
 int haven_lock(struct haven *h, const char *name, uint32_t grace_ms, struct haven_role *ret_role)
@@ -389,7 +389,7 @@ const char *haven_lock_refusal(const struct haven *h, const char *name)
 
 int haven_beat(struct haven *h, const char *path)
 {
-        if (utimensat(AT_FDCWD, path, NULL, 0) == 0)
+        if (utimensat(AT_FDCWD, path, nullptr, 0) == 0)
                 return 0;
         int fd = errno == ENOENT ? open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0644)
                                  : -1;
@@ -436,7 +436,7 @@ int haven_open(const char *directory, struct haven **ret_haven)
 {
         struct haven *h = calloc(1, sizeof(*h));
 
-        *ret_haven = NULL;
+        *ret_haven = nullptr;
         if (!h)
                 return -ENOMEM;
         h->epoll = h->timer = h->notify = h->watch = h->fd = -1;

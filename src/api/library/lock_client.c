@@ -23,10 +23,10 @@ struct lock_connection *lock_connection_new(const char *name, uint32_t grace_ms)
         struct lock_connection *l =
                 n > 0 && n < sizeof(l->name) - 1 && name[strspn(name, NAME_CHARACTERS)] == '\0'
                         ? calloc(1, sizeof(*l))
-                        : NULL;
+                        : nullptr;
 
         if (!l)
-                return NULL;
+                return nullptr;
         snprintf(l->name, sizeof(l->name), "@%s", name);
         l->grace_ms = grace_ms;
         l->fd = -1;
@@ -79,7 +79,7 @@ static void handle_message(struct lock_connection *l, const char *line)
         if (strcmp(state, "waiting") == 0)
                 get_json_string(line, "node", l->node, sizeof(l->node));
         if (strcmp(state, "held") == 0 && get_json_string(line, "token", token, sizeof(token)))
-                l->token = strtoull(token, NULL, 10);
+                l->token = strtoull(token, nullptr, 10);
 }
 
 /* Reads and processes all pending lines. Returns false if the connection has ended. */
@@ -91,7 +91,7 @@ static bool read_messages(struct lock_connection *l)
                         return n == -1 && (errno == EAGAIN || errno == EINTR);
                 l->used += (size_t)n;
                 l->line[l->used] = '\0';
-                for (char *end; (end = strchr(l->line, '\n')) != NULL;) {
+                for (char *end; (end = strchr(l->line, '\n')) != nullptr;) {
                         *end = '\0';
                         handle_message(l, l->line);
                         l->used -= (size_t)(end + 1 - l->line);

@@ -22,7 +22,7 @@ typedef int lookup_fn(const char *name, struct named_account *a, char *buffer, s
 
 static int look_up_user(const char *name, struct named_account *a, char *buffer, size_t size)
 {
-        struct passwd entry, *found = NULL;
+        struct passwd entry, *found = nullptr;
         int status = getpwnam_r(name, &entry, buffer, size, &found);
 
         if (status || !found)
@@ -35,7 +35,7 @@ static int look_up_user(const char *name, struct named_account *a, char *buffer,
 
 static int look_up_group(const char *name, struct named_account *a, char *buffer, size_t size)
 {
-        struct group entry, *found = NULL;
+        struct group entry, *found = nullptr;
         int status = getgrnam_r(name, &entry, buffer, size, &found);
 
         if (status || !found)

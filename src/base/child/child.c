@@ -72,7 +72,7 @@ static pid_t fork_with_pidfd(int *ret_pidfd)
         *ret_pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
         if (*ret_pidfd == -1) {
                 kill(pid, SIGKILL);
-                waitpid(pid, NULL, 0);
+                waitpid(pid, nullptr, 0);
                 errno = ENOSYS;
                 return -1;
         }
@@ -107,7 +107,7 @@ static int contained_spawn(const struct child_setup *setup, const int *fd, size_
         error = pid == -1 ? -errno : 0;
         if (pid == 0)
                 exec_child(setup, fd, count, cgroup_fd, inside);
-        pthread_sigmask(SIG_SETMASK, &before, NULL);
+        pthread_sigmask(SIG_SETMASK, &before, nullptr);
         if (error)
                 return error;
         *ret_pid = pid;
@@ -147,13 +147,13 @@ static char **make_environment(const struct child_setup *setup)
         const char *slash = strrchr(setup->argv[0], '/');
         size_t n = 0;
 
-        while (setup->environment[n] != NULL)
+        while (setup->environment[n] != nullptr)
                 n++;
         char **environment = calloc(n + 2, sizeof(*environment));
-        if (environment == NULL)
-                return NULL;
+        if (environment == nullptr)
+                return nullptr;
         memcpy(environment, setup->environment, n * sizeof(*environment));
-        if (slash != NULL && strncmp(slash + 1, "haven-", strlen("haven-")) == 0)
+        if (slash != nullptr && strncmp(slash + 1, "haven-", strlen("haven-")) == 0)
                 environment[n] = release;
         return environment;
 }
@@ -189,7 +189,7 @@ static void child_close(struct child *child)
 static void report_exit(struct child *child, int status)
 {
         child_close(child);
-        if (child->on_exit != NULL)
+        if (child->on_exit != nullptr)
                 child->on_exit(child->user, status);
 }
 
@@ -258,7 +258,7 @@ static void on_spawned(uv_poll_t *handle, int status, int events)
                 return;
         if (child->pid) { /* The exit of the process cannot be monitored, so kill it. */
                 child_signal(child, SIGKILL);
-                waitpid(child->pid, NULL, WNOHANG);
+                waitpid(child->pid, nullptr, WNOHANG);
         }
         report_exit(child, W_EXITCODE(EXIT_EXEC_FAILED, 0) | -error << STATUS_ERRNO_SHIFT);
 }
@@ -267,8 +267,8 @@ static struct child *child_new(uv_loop_t *loop, child_exit_fn *on_exit, void *us
 {
         struct child *child = malloc(sizeof(*child));
 
-        if (child == NULL)
-                return NULL;
+        if (child == nullptr)
+                return nullptr;
         *child = (struct child){.pidfd = -1, .open_handles = 1, .on_exit = on_exit, .user = user};
         uv_timer_init(loop, &child->kill_timer);
         child->kill_timer.data = child;
@@ -278,7 +278,7 @@ static struct child *child_new(uv_loop_t *loop, child_exit_fn *on_exit, void *us
 static int spawn_in_thread(struct child *child, const struct child_setup *setup, const int *fd, size_t count)
 {
         char **environment = make_environment(setup);
-        struct async_spawn *spawn = NULL;
+        struct async_spawn *spawn = nullptr;
         int error = environment ? child_spawn_begin(setup->argv, environment, fd, count, &spawn) : -ENOMEM;
 
         free(environment);
@@ -328,7 +328,7 @@ int child_start(const struct child_setup *setup, struct child **ret_child)
 {
         struct child *child = child_new(setup->loop, setup->on_exit, setup->user);
 
-        if (child == NULL)
+        if (child == nullptr)
                 return -ENOMEM;
         int error = spawn(child, setup);
         if (error)
@@ -343,7 +343,7 @@ int child_adopt(uv_loop_t *loop, pid_t pid, int pidfd, child_exit_fn *on_exit, v
 {
         struct child *child = child_new(loop, on_exit, user);
 
-        if (child == NULL) {
+        if (child == nullptr) {
                 close(pidfd);
                 return -ENOMEM;
         }
@@ -380,7 +380,7 @@ static int send_to_process(struct child *child, int signal, siginfo_t *info)
 
 int child_signal_process(struct child *child, int signal)
 {
-        return send_to_process(child, signal, NULL);
+        return send_to_process(child, signal, nullptr);
 }
 
 int child_queue_signal(struct child *child, int signal)
@@ -390,7 +390,7 @@ int child_queue_signal(struct child *child, int signal)
 
 void child_abandon_and_kill(struct child *child, uint64_t grace_ms)
 {
-        child->on_exit = NULL;
+        child->on_exit = nullptr;
         if (grace_ms == 0)
                 child_signal(child, SIGKILL);
         else
@@ -399,7 +399,7 @@ void child_abandon_and_kill(struct child *child, uint64_t grace_ms)
 
 void child_detach(struct child *child)
 {
-        child->on_exit = NULL;
+        child->on_exit = nullptr;
         if (child->pid == 0)
                 child->detached = true;
         else

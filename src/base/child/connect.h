@@ -8,4 +8,5 @@
  * unless it is -1. The helper keeps the caller's session, environment and standard descriptors. Returns the
  * caller's end of the socket, or a negative errno. The caller closes the socket and reaps the process. If the
  * program cannot be executed, the process exits with status 127. */
-[[nodiscard]] int child_spawn_with_socket(const char *program, char *const *argv, int type, int extra_fd, pid_t *ret_pid);
+[[nodiscard]] int child_spawn_with_socket(const char *program, char *const *argv, int type, int extra_fd,
+                                          pid_t *ret_pid);

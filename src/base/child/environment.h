@@ -9,4 +9,4 @@
 
 /* An environment array that is valid until the end of the enclosing block. The C locale keeps the output of
  * system tools parsable. */
-#define CHILD_DEFAULT_ENVIRONMENT ((char *[]){CHILD_PATH_VARIABLE, "LC_ALL=C", NULL})
+#define CHILD_DEFAULT_ENVIRONMENT ((char *[]){CHILD_PATH_VARIABLE, "LC_ALL=C", nullptr})

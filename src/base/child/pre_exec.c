@@ -18,7 +18,7 @@ void pre_exec_reset_process(bool signals_blocked)
                 signal(s, SIG_DFL);
         sigemptyset(&none);
         if (!signals_blocked)
-                sigprocmask(SIG_SETMASK, &none, NULL);
+                sigprocmask(SIG_SETMASK, &none, nullptr);
 }
 
 bool pre_exec_remap_fds(const int *fd, size_t count)

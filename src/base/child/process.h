@@ -28,7 +28,8 @@ pid_t child_fork(int (*run)(const void *user), const void *user);
 
 /* Like child_fork(), but connects the two processes with a socket pair of `type`. `run` receives the child's
  * end. Returns the caller's end or a negative errno. `ret_pid` may be NULL. */
-[[nodiscard]] int child_fork_with_socket(int (*run)(int fd, const void *user), const void *user, int type, pid_t *ret_pid);
+[[nodiscard]] int child_fork_with_socket(int (*run)(int fd, const void *user), const void *user, int type,
+                                         pid_t *ret_pid);
 
 /* Waits until the child has exited. Returns its wait status or a negative errno. A negative `pid` is returned
  * unchanged, so the result of child_spawn() or child_fork() needs no separate check. */

@@ -56,7 +56,7 @@ static bool set_up_child(const struct child_run *run, int output)
 
         if (set_up_child(run, output)) {
                 sigemptyset(&none);
-                sigprocmask(SIG_SETMASK, &none, NULL);
+                sigprocmask(SIG_SETMASK, &none, nullptr);
                 if (run->prepare)
                         run->prepare();
                 if (run->search_path)
@@ -176,9 +176,9 @@ static bool append_output(void *stream, const char *bytes, size_t n)
 bool child_run_and_read(struct child_run *run, char **ret_output)
 {
         size_t size;
-        FILE *output = ret_output ? memory_stream_open(ret_output, &size) : NULL;
+        FILE *output = ret_output ? memory_stream_open(ret_output, &size) : nullptr;
 
-        run->on_output = output ? append_output : NULL;
+        run->on_output = output ? append_output : nullptr;
         run->user = output;
         bool succeeded = child_run(run) == 0 && run->status == 0;
         if (output)

@@ -29,9 +29,9 @@ int sandbox_find_user(uid_t *ret_uid, gid_t *ret_gid)
         const struct passwd *entry;
         int r = -ENOENT;
 
-        if (passwd == NULL)
+        if (passwd == nullptr)
                 return -errno;
-        while ((entry = fgetpwent(passwd)) != NULL) {
+        while ((entry = fgetpwent(passwd)) != nullptr) {
                 bool own = strcmp(entry->pw_name, "haven") == 0;
 
                 if (!own && strcmp(entry->pw_name, "nobody") != 0)
@@ -61,7 +61,7 @@ static int drop_root(unsigned long left)
         /* The loop ends with EINVAL after the last capability that this kernel supports. */
         for (unsigned long cap = 0; cap == left || prctl(PR_CAPBSET_DROP, cap, 0, 0, 0) == 0; cap++)
                 ;
-        if (setgroups(0, NULL) == -1 || setresgid(gid, gid, gid) == -1 || setresuid(uid, uid, uid) == -1)
+        if (setgroups(0, nullptr) == -1 || setresgid(gid, gid, gid) == -1 || setresuid(uid, uid, uid) == -1)
                 return -errno;
         return getuid() == 0 || geteuid() == 0 ? -EPERM : 0;
 }

@@ -40,13 +40,13 @@ static char **copy_string_array(char *const *text)
                 size += strlen(text[count]) + 1;
         char **copy = malloc((count + 1) * sizeof(*copy) + size);
         if (!copy)
-                return NULL;
+                return nullptr;
         char *to = (char *)(copy + count + 1);
         for (size_t i = 0; i < count; i++) {
                 copy[i] = to;
                 to = stpcpy(to, text[i]) + 1;
         }
-        copy[count] = NULL;
+        copy[count] = nullptr;
         return copy;
 }
 
@@ -105,7 +105,7 @@ static int exec_child(void *argument)
         if (clone(exec_child, stack + sizeof(stack), CLONE_VM | CLONE_VFORK | SIGCHLD, spawn) == -1)
                 report_pid(spawn, -errno);
         child_spawn_unref(spawn);
-        return NULL;
+        return nullptr;
 }
 
 static int start_thread(struct async_spawn *spawn)
@@ -127,7 +127,7 @@ static int start_thread(struct async_spawn *spawn)
         error = pthread_create(&thread, &attributes, run_spawn_thread, spawn);
         if (error)
                 atomic_store(&spawn->references, 1);
-        pthread_sigmask(SIG_SETMASK, &before, NULL);
+        pthread_sigmask(SIG_SETMASK, &before, nullptr);
         pthread_attr_destroy(&attributes);
         return -error;
 }

@@ -13,7 +13,7 @@ struct async_spawn;
 /* Begins to spawn a program. All arguments are copied and the descriptors are duplicated, so the caller keeps
  * its own. fd[i] becomes descriptor i of the child. Returns 0 or a negative errno. */
 [[nodiscard]] int child_spawn_begin(char *const *argv, char *const *environment, const int *fd, size_t count,
-                      struct async_spawn **ret_spawn);
+                                    struct async_spawn **ret_spawn);
 /* Returns a descriptor that becomes readable once the process exists or its creation has failed. */
 int child_spawn_event_fd(const struct async_spawn *spawn);
 /* Returns the PID, or a negative errno if no process was created. The process might not have completed

@@ -28,7 +28,7 @@ void supervised_disconnect(struct supervised *s)
         if (s->socket == -1)
                 return;
         loop_watch_free(s->watch);
-        s->watch = NULL;
+        s->watch = nullptr;
         close(s->socket);
         s->socket = -1;
         s->generation++;
@@ -59,7 +59,7 @@ size_t supervised_receive(struct supervised *s, void *buffer, size_t size, int f
 static void forget_process(struct supervised *s)
 {
         supervised_disconnect(s);
-        s->child = NULL;
+        s->child = nullptr;
         s->running = false;
 }
 
@@ -67,7 +67,7 @@ static void on_child_exit(void *user, int status)
 {
         struct supervised *s = user;
 
-        s->child = NULL;
+        s->child = nullptr;
         if (s->setup.on_drain)
                 s->setup.on_drain(s->setup.user);
         forget_process(s);
@@ -188,5 +188,5 @@ void supervised_destroy(struct supervised *s)
                 child_detach(s->child);
         forget_process(s);
         loop_timer_free(s->timer);
-        s->timer = NULL;
+        s->timer = nullptr;
 }

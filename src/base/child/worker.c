@@ -51,7 +51,7 @@ static void *run_worker_thread(void *argument)
         }
         if (worker->detached)
                 destroy_worker(worker);
-        return NULL;
+        return nullptr;
 }
 
 static void on_work_done(void *user, int events)
@@ -75,7 +75,7 @@ static int start_worker(struct worker_thread *worker)
                 loop_watch_new(worker->setup.loop, worker->done_fd, UV_READABLE, on_work_done, worker);
         if (!worker->done_watch)
                 return -ENOMEM;
-        int error = -pthread_create(&worker->thread, NULL, run_worker_thread, worker);
+        int error = -pthread_create(&worker->thread, nullptr, run_worker_thread, worker);
         if (error)
                 loop_watch_free(worker->done_watch);
         return error;
@@ -109,7 +109,7 @@ bool worker_free(struct worker_thread *worker)
         idle = !worker->busy;
         worker->stopping = true;
         signal_eventfd(worker->request_fd);
-        pthread_join(worker->thread, NULL);
+        pthread_join(worker->thread, nullptr);
         loop_watch_free(worker->done_watch);
         destroy_worker(worker);
         return idle;

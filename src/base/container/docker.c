@@ -20,7 +20,7 @@
 void docker_reply_free(struct docker_reply *reply)
 {
         json_decref(reply->body);
-        reply->body = NULL;
+        reply->body = nullptr;
 }
 
 const char *docker_escape(char *to, size_t size, const char *text)
@@ -37,10 +37,10 @@ const char *docker_escape(char *to, size_t size, const char *text)
 static sd_bus_message *query_unit(const struct libsystemd *lib, sd_bus *bus, const char *unit,
                                   const char *property)
 {
-        sd_bus_message *reply = NULL;
+        sd_bus_message *reply = nullptr;
 
         (void)lib->sd_bus_call_method(bus, "org.freedesktop.systemd1", unit,
-                                      "org.freedesktop.DBus.Properties", "Get", NULL, &reply, "ss",
+                                      "org.freedesktop.DBus.Properties", "Get", nullptr, &reply, "ss",
                                       "org.freedesktop.systemd1.Unit", property);
         return reply;
 }
@@ -72,7 +72,7 @@ static bool has_run(const struct libsystemd *lib, sd_bus *bus, const char *unit)
 static bool is_engine_stopped(void)
 {
         static struct libsystemd lib;
-        sd_bus *bus = NULL;
+        sd_bus *bus = nullptr;
 
         if (!libsystemd_has_manager() || libsystemd_load(&lib) != 0 ||
             libsystemd_open_private_socket(&lib, &bus) != 0)
@@ -141,7 +141,7 @@ static int begin_request(const char *request, const char *body, span timeout, st
         reply->status = status;
         if (status < 400)
                 return take_fd(&fd);
-        json_auto_t *error = json_load_callback(read_body, &fd, 0, NULL);
+        json_auto_t *error = json_load_callback(read_body, &fd, 0, nullptr);
         text_format(reply->error, sizeof(reply->error), "Docker reports error %d: %s", status,
                     json_get_string(error, "message"));
         text_sanitize(reply->error);
@@ -150,13 +150,13 @@ static int begin_request(const char *request, const char *body, span timeout, st
 
 struct docker_reply docker_call(const char *request, json_t *body, span timeout)
 {
-        auto_free char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
+        auto_free char *text = body ? json_dumps(body, JSON_COMPACT) : nullptr;
         struct docker_reply reply = {0};
         auto_close int fd = begin_request(request, text ? text : "", timeout, &reply);
 
         json_decref(body);
         if (fd != -1)
-                reply.body = json_load_callback(read_body, &fd, JSON_ALLOW_NUL, NULL);
+                reply.body = json_load_callback(read_body, &fd, JSON_ALLOW_NUL, nullptr);
         if (fd != -1 && !reply.body && text_starts_with(request, "GET "))
                 reply = (struct docker_reply){.error = "Docker has sent an incomplete answer"};
         return reply;
@@ -171,7 +171,7 @@ struct docker_reply docker_tag_image(const char *id, const char *name)
         return docker_call(PATH_FORMAT("POST /images/%s/tag?repo=%s&tag=%s", DOCKER_ESCAPE(id),
                                        DOCKER_ESCAPE(repository),
                                        DOCKER_ESCAPE(has_tag ? colon + 1 : "latest")),
-                           NULL, DOCKER_TIMEOUT);
+                           nullptr, DOCKER_TIMEOUT);
 }
 
 int docker_open_download(const char *request, span timeout, char why[static DOCKER_ERROR_SIZE])
@@ -208,8 +208,8 @@ json_t *docker_inspect_project(const char *project, char why[static DOCKER_ERROR
 {
         const char *filter = PATH_FORMAT("{\"label\":[\"" COMPOSE_LABEL("project") "=%s\"]}", project);
         auto_docker_reply list =
-                docker_call(PATH_FORMAT("GET /containers/json?all=1&filters=%s", DOCKER_ESCAPE(filter)), NULL,
-                            DOCKER_TIMEOUT);
+                docker_call(PATH_FORMAT("GET /containers/json?all=1&filters=%s", DOCKER_ESCAPE(filter)),
+                            nullptr, DOCKER_TIMEOUT);
         json_auto_t *containers = json_array();
 
         text_copy(why, DOCKER_ERROR_SIZE, list.error);
@@ -217,11 +217,11 @@ json_t *docker_inspect_project(const char *project, char why[static DOCKER_ERROR
                 auto_docker_reply one =
                         docker_call(PATH_FORMAT("GET /containers/%s/json",
                                                 json_get_string(json_array_get(list.body, i), "Id")),
-                                    NULL, DOCKER_TIMEOUT);
+                                    nullptr, DOCKER_TIMEOUT);
                 if (one.status == 0)
                         text_copy(why, DOCKER_ERROR_SIZE, one.error);
                 else if (one.body) /* The engine refuses to describe a container that it is removing. */
                         json_array_append(containers, one.body);
         }
-        return why[0] ? NULL : json_incref(containers);
+        return why[0] ? nullptr : json_incref(containers);
 }

@@ -15,7 +15,7 @@
 #define DEFAULT_STOP_TIMEOUT_S 10
 #define CGROUP_DEPTH_MAX       4 /* A service's `cgroup_parent` can be a nested slice. */
 
-const char *const container_parent_cgroups[] = {"/system.slice", "/docker", NULL};
+const char *const container_parent_cgroups[] = {"/system.slice", "/docker", nullptr};
 
 /* A port is usually listed twice, for IPv4 and for IPv6. */
 static json_t *list_udp_ports(const json_t *file)
@@ -24,9 +24,8 @@ static json_t *list_udp_ports(const json_t *file)
         const char *name;
         uint64_t port;
 
-        json_object_foreach(json_object_get(json_object_get(file, "NetworkSettings"), "Ports"), name,
-                            bindings)
-        {
+        json_object_foreach (json_object_get(json_object_get(file, "NetworkSettings"), "Ports"), name,
+                             bindings) {
                 for (size_t i = 0; text_ends_with(name, "/udp") && i < json_array_size(bindings); i++)
                         if (json_array_size(list) < CONTAINER_UDP_PORTS_MAX &&
                             number_parse(json_get_string(json_array_get(bindings, i), "HostPort"), 1,
@@ -44,10 +43,10 @@ json_t *container_identify(const char *docker_dir, const char *parent, const cha
 
         if (strspn(id, "0123456789abcdef") != CONTAINER_ID_LENGTH ||
             strcmp(id + CONTAINER_ID_LENGTH, id == name ? "" : ".scope") != 0)
-                return NULL;
+                return nullptr;
         json_auto_t *file = json_load_file(
                 PATH_FORMAT("%s/containers/%.*s/config.v2.json", docker_dir, CONTAINER_ID_LENGTH, id),
-                JSON_ALLOW_NUL, NULL);
+                JSON_ALLOW_NUL, nullptr);
         const json_t *config = json_object_get(file, "Config"), *labels = json_object_get(config, "Labels");
         json_t *found =
                 json_pack("{s:s#, s:s++}", "id", id, CONTAINER_ID_LENGTH, "cgroup", parent, "/", name);
@@ -76,7 +75,7 @@ json_t *container_list_running(const char *docker_dir)
         json_t *list = json_array();
 
         cgroup_tree_directory("", root, sizeof(root));
-        FTS *tree = fts_open((char *[]){root, NULL}, FTS_PHYSICAL | FTS_NOCHDIR | FTS_NOSTAT, NULL);
+        FTS *tree = fts_open((char *[]){root, nullptr}, FTS_PHYSICAL | FTS_NOCHDIR | FTS_NOSTAT, nullptr);
         for (FTSENT *e; tree && (e = fts_read(tree));) {
                 if (e->fts_info != FTS_D || e->fts_level == 0)
                         continue;
@@ -97,7 +96,7 @@ json_t *container_list_running(const char *docker_dir)
 const char *container_find_docker_directory(void)
 {
         static char path[PATH_MAX];
-        json_auto_t *settings = json_load_file("/etc/docker/daemon.json", 0, NULL);
+        json_auto_t *settings = json_load_file("/etc/docker/daemon.json", 0, nullptr);
 
         return json_copy_string(settings, "data-root", path, sizeof(path)) ? path : DOCKER_DEFAULT_DIR;
 }

@@ -46,7 +46,7 @@ int ip_parse_endpoint(const char *text, struct ip *ret_ip, uint16_t *ret_port)
 
         /* A colon introduces the port only if it is the only colon or follows the closing bracket. */
         if (colon && ((bracket && colon < bracket) || (!bracket && strchr(text, ':') != colon)))
-                colon = NULL;
+                colon = nullptr;
         size_t n = colon ? (size_t)(colon - text) : strlen(text);
         if (n >= sizeof(address) || (colon && !number_parse_u16(colon + 1, &port)))
                 return -EINVAL;

@@ -31,7 +31,7 @@ static bool split_words(char *text, const char *ret_word[static WORDS_MAX + 1])
                         return false;
                 ret_word[count++] = w;
         }
-        ret_word[count] = NULL;
+        ret_word[count] = nullptr;
         return true;
 }
 

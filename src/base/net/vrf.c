@@ -27,12 +27,12 @@ static const struct rtattr *find_attribute(const struct rtattr *a, size_t size, 
         for (long left = (long)size; RTA_OK(a, left); a = RTA_NEXT(a, left))
                 if ((a->rta_type & ~NLA_F_NESTED) == type)
                         return a;
-        return NULL;
+        return nullptr;
 }
 
 static bool is_vrf_kind(const struct rtattr *info, unsigned type)
 {
-        const struct rtattr *kind = info ? find_attribute(RTA_DATA(info), RTA_PAYLOAD(info), type) : NULL;
+        const struct rtattr *kind = info ? find_attribute(RTA_DATA(info), RTA_PAYLOAD(info), type) : nullptr;
 
         return kind && RTA_PAYLOAD(kind) == sizeof("vrf") &&
                memcmp(RTA_DATA(kind), "vrf", sizeof("vrf")) == 0;
@@ -172,7 +172,7 @@ bool vrf_wait_readable(int fd, int watch, const struct ip *own, unsigned vrf)
         for (;;) {
                 if (poll(p, ARRAY_SIZE(p), -1) == -1 || !p[1].revents)
                         return true;
-                while (recv(watch, NULL, 0, 0) != -1 || errno == ENOBUFS)
+                while (recv(watch, nullptr, 0, 0) != -1 || errno == ENOBUFS)
                         ;
                 /* Bypass the cache, which might predate the interface change. */
                 long now = find_vrf(own, false);
@@ -208,7 +208,7 @@ int vrf_send(int fd, unsigned vrf, const struct ip *from, const struct ip *to, c
                                  .msg_namelen = ip_to_sockaddr(to, 0, &address),
                                  .msg_iov = &part,
                                  .msg_iovlen = 1,
-                                 .msg_control = vrf || from ? &control : NULL,
+                                 .msg_control = vrf || from ? &control : nullptr,
                                  .msg_controllen = vrf || from ? CMSG_SPACE(info_size) : 0};
 
         if (from) {

@@ -23,5 +23,5 @@ int vrf_open_link_monitor(void);
 int vrf_bind(int fd, unsigned vrf);
 /* Sends one packet through the VRF or interface, unless that is 0, on a socket that is not bound to it. If `from`
  * is NULL, the kernel chooses the source address. Returns 0 or a negative errno. */
-[[nodiscard]] int vrf_send(int fd, unsigned vrf, const struct ip *from, const struct ip *to, const void *bytes,
-             size_t size);
+[[nodiscard]] int vrf_send(int fd, unsigned vrf, const struct ip *from, const struct ip *to,
+                           const void *bytes, size_t size);

@@ -29,7 +29,7 @@ struct problem_exchange *problem_exchange_new(uint32_t instance)
         if (exchange && exchange->transfer)
                 return exchange;
         free(exchange);
-        return NULL;
+        return nullptr;
 }
 
 void problem_exchange_reset_peer(struct problem_exchange *exchange, int peer)
@@ -86,7 +86,7 @@ int problem_exchange_publish(struct problem_exchange *exchange, const struct pro
                              instant now)
 {
         struct problem_list copy = {0};
-        uint8_t *bytes = NULL;
+        uint8_t *bytes = nullptr;
         size_t size = 0;
         int error = 0;
 
@@ -134,5 +134,5 @@ const struct problem_list *problem_exchange_peer_report(const struct problem_exc
         return exchange->peer[peer].is_valid &&
                                transfer_peer_report(exchange->transfer, peer, now, max_age, &size)
                        ? &exchange->peer[peer].report
-                       : NULL;
+                       : nullptr;
 }

@@ -45,7 +45,7 @@ struct problem *problem_list_find(const struct problem_list *list, const struct 
         for (size_t i = 0; i < list->count; i++)
                 if (problem_compare(&list->item[i], p) == 0)
                         return &list->item[i];
-        return NULL;
+        return nullptr;
 }
 
 /* Returns the index of the first item that does not sort before `p`. */

@@ -97,5 +97,5 @@ struct problem *readiness_report(const struct readiness_check *c, const struct p
                                 p,
                                 "no action is needed yet; haven waits 30 s for the result before it reports a problem");
         }
-        return NULL;
+        return nullptr;
 }

@@ -66,7 +66,7 @@ static struct entry *new_entry(struct problem_table *t, const struct problem_typ
                         record_omitted_problem(t, e->problem.severity);
                 return e;
         }
-        return NULL;
+        return nullptr;
 }
 
 static struct entry *find_or_add_entry(const struct problem_sink *to, const struct problem_type *type)

@@ -179,7 +179,7 @@ static bool receive_fragment(struct peer *p, uint32_t offset, struct reader *r)
         p->report[p->report_size] = '\0';
         p->has_report = true;
         p->report_version = p->received.version;
-        p->incoming = NULL;
+        p->incoming = nullptr;
         return true;
 }
 
@@ -213,5 +213,6 @@ const uint8_t *transfer_peer_report(const struct transfer *transfer, int peer, i
         const struct peer *p = &transfer->peer[peer];
 
         *ret_size = p->report_size;
-        return p->has_report && instant_before(now, instant_add(p->confirmed_at, max_age)) ? p->report : NULL;
+        return p->has_report && instant_before(now, instant_add(p->confirmed_at, max_age)) ? p->report
+                                                                                           : nullptr;
 }

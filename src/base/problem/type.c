@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CAUSES(...) ((const struct problem_type *const[]){__VA_ARGS__, NULL})
+#define CAUSES(...) ((const struct problem_type *const[]){__VA_ARGS__, nullptr})
 #define PROBLEM(name, code, severity, effect, incident, excuse, ...)                                         \
         const struct problem_type name = {                                                                   \
                 code,       SEVERITY_##severity, EFFECT_##effect, INCIDENT_##incident, EXCUSE_##excuse,      \
@@ -17,7 +17,7 @@
 const struct problem_type *const problem_types[] = {
 #define PROBLEM(name, ...) &(name),
 #include "base/problem/problems.def"
-        NULL};
+        nullptr};
 
 const struct problem_type problem_any_unfit = {.code = "", .effect = EFFECT_UNFIT};
 

@@ -40,8 +40,8 @@ static void signal_members(const char *directory, int signal_number)
 
 void cgroup_tree_signal(const char *directory, int signal_number)
 {
-        FTS *tree =
-                fts_open((char *[]){(char *)directory, NULL}, FTS_PHYSICAL | FTS_NOCHDIR | FTS_NOSTAT, NULL);
+        FTS *tree = fts_open((char *[]){(char *)directory, nullptr}, FTS_PHYSICAL | FTS_NOCHDIR | FTS_NOSTAT,
+                             nullptr);
 
         if (!tree)
                 return;

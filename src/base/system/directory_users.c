@@ -46,7 +46,7 @@ static bool has_link_into(pid_t pid, const char *kind, const char *directory, bo
 static bool has_bind_mount(pid_t pid, const char *directory)
 {
         const char *ending = memrchr(directory, '/', (size_t)(strrchr(directory, '/') - directory));
-        auto_free char *table = NULL;
+        auto_free char *table = nullptr;
 
         if (!ending || file_read_all(PATH_FORMAT("/proc/%d/mountinfo", pid), TABLE_SIZE_MAX, &table) <= 0)
                 return false;
@@ -57,7 +57,7 @@ static bool has_bind_mount(pid_t pid, const char *directory)
 /* One read of the list is much quicker than a link for each mapping. The list escapes newlines. */
 static bool might_map(pid_t pid, const char *directory)
 {
-        auto_free char *list = NULL;
+        auto_free char *list = nullptr;
 
         return strchr(directory, '\n') ||
                file_read_all(PATH_FORMAT("/proc/%d/maps", pid), TABLE_SIZE_MAX, &list) < 0 ||

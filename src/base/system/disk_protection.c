@@ -93,15 +93,9 @@ enum encryption encryption_of_directory(const char *path)
 
 enum encryption encryption_of_volume_group(const char *name)
 {
-        char *argv[] = {"/sbin/lvm",
-                        "vgs",
-                        "--config",
-                        "devices { filter=[\"r|/dev/drbd.*|\"] }",
-                        "--noheadings",
-                        "-o",
-                        "pv_name",
-                        (char *)name,
-                        NULL};
+        char *argv[] = {"/sbin/lvm",    "vgs", "--config", "devices { filter=[\"r|/dev/drbd.*|\"] }",
+                        "--noheadings", "-o",  "pv_name",  (char *)name,
+                        nullptr};
         enum encryption sum = ENCRYPTION_UNKNOWN;
         char output[8192], *rest = output;
 
@@ -117,8 +111,8 @@ bool encryption_is_used_in(const char *path)
 {
         if (encryption_of_directory(path) != ENCRYPTION_NONE)
                 return true;
-        FTS *tree = fts_open((char *[]){(char *)path, NULL},
-                             FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR | FTS_NOSTAT | FTS_XDEV, NULL);
+        FTS *tree = fts_open((char *[]){(char *)path, nullptr},
+                             FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR | FTS_NOSTAT | FTS_XDEV, nullptr);
         bool found = !tree;
         struct statx st;
 

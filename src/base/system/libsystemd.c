@@ -37,7 +37,7 @@ bool libsystemd_has_manager(void)
 
 static int open_bus_at_address(const struct libsystemd *lib, const char *address, sd_bus **ret_bus)
 {
-        sd_bus *bus = NULL;
+        sd_bus *bus = nullptr;
         int r = lib->sd_bus_new(&bus);
 
         if (r < 0)
@@ -69,6 +69,6 @@ int libsystemd_open_bus(const struct libsystemd *lib, sd_bus **ret_bus)
         int r = lib->sd_bus_open_system(ret_bus);
         if (r >= 0)
                 return 0;
-        *ret_bus = NULL;
+        *ret_bus = nullptr;
         return libsystemd_open_private_socket(lib, ret_bus) == 0 ? 0 : r;
 }

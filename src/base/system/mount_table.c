@@ -37,7 +37,7 @@ static bool parse_mountinfo_line(char *line, struct mount_entry *e)
         for (int i = 0; i < 6; i++)
                 if (!(word[i] = strsep(&rest, " ")))
                         return false;
-        after = rest && rest[0] == '-' && rest[1] == ' ' ? rest : rest ? strstr(rest, " - ") : NULL;
+        after = rest && rest[0] == '-' && rest[1] == ' ' ? rest : rest ? strstr(rest, " - ") : nullptr;
         if (!after || sscanf(word[2], "%u:%u", &major, &minor) != 2)
                 return false;
         after += after == rest ? 2 : 3;
@@ -98,7 +98,7 @@ const struct mount_entry *mount_find_by_path(const struct mount_table *t, const 
         for (size_t i = t->count; i > 0; i--)
                 if (strcmp(t->entry[i - 1].point, point) == 0)
                         return &t->entry[i - 1];
-        return NULL;
+        return nullptr;
 }
 
 const struct mount_entry *mount_find_by_device(const struct mount_table *t, dev_t device)
@@ -106,5 +106,5 @@ const struct mount_entry *mount_find_by_device(const struct mount_table *t, dev_
         for (size_t i = t->count; i > 0; i--)
                 if (mount_matches_device(&t->entry[i - 1], device))
                         return &t->entry[i - 1];
-        return NULL;
+        return nullptr;
 }

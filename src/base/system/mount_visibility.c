@@ -12,7 +12,7 @@ static const struct mount_entry *find_parent_mount(const struct mount_table *t, 
         for (size_t i = 0; e->parent != e->id && i < t->count; i++)
                 if (t->entry[i].id == e->parent)
                         return &t->entry[i];
-        return NULL;
+        return nullptr;
 }
 
 /* Returns a mount that is mounted directly on the mount with the ID `parent`, and that the kernel enters when
@@ -28,7 +28,7 @@ static const struct mount_entry *find_child_mount_on_path(const struct mount_tab
                     path_is_within(path, m->point) && (!except || strcmp(m->point, path) != 0))
                         return m;
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Looks for a mount on top of `e`, and then for a mount that hides `e` or one of its ancestors from higher up
@@ -36,7 +36,7 @@ static const struct mount_entry *find_child_mount_on_path(const struct mount_tab
  * hides which: a mount can be moved, and the root is often listed after /proc. */
 const struct mount_entry *mount_find_overmount(const struct mount_table *t, const struct mount_entry *e)
 {
-        const struct mount_entry *cover = find_child_mount_on_path(t, e->id, e->point, NULL);
+        const struct mount_entry *cover = find_child_mount_on_path(t, e->id, e->point, nullptr);
 
         for (size_t depth = 0; !cover && e && depth < t->count; depth++) {
                 cover = find_child_mount_on_path(t, e->parent, e->point, e);
@@ -50,7 +50,7 @@ const struct mount_entry *mount_find_visible_at(const struct mount_table *t, con
         for (size_t i = t->count; i-- > 0;)
                 if (strcmp(t->entry[i].point, path) == 0 && !mount_find_overmount(t, &t->entry[i]))
                         return &t->entry[i];
-        return NULL;
+        return nullptr;
 }
 
 static bool is_pseudo_file_system(const struct mount_entry *e)
@@ -69,5 +69,5 @@ const struct mount_entry *mount_find_visible_below(const struct mount_table *t, 
                     !is_pseudo_file_system(e) && !mount_find_overmount(t, e))
                         return e;
         }
-        return NULL;
+        return nullptr;
 }

@@ -30,23 +30,23 @@
 
 static void parse_status(json_t *packages, char *text)
 {
-        json_t *fields = NULL, *conffiles = NULL;
+        json_t *fields = nullptr, *conffiles = nullptr;
 
         for (char *rest = text, *value, *name = ""; (value = strsep(&rest, "\n"));) {
                 const char *field = strsep(&value, " ");
                 if (!field[0]) {
-                        const char *path = conffiles ? strsep(&value, " ") : NULL;
+                        const char *path = conffiles ? strsep(&value, " ") : nullptr;
                         if (path && value && !strchr(value, ' ')) /* A further word marks an obsolete file. */
                                 json_object_set_new(conffiles, path, json_string(value));
                         continue;
                 }
-                conffiles = NULL;
+                conffiles = nullptr;
                 if (strcmp(field, "Conffiles:") == 0) {
                         json_object_set_new(fields, "conffiles", json_object());
                         conffiles = json_object_get(fields, "conffiles");
                 } else if (value && strcmp(field, "Package:") == 0) {
                         name = value;
-                        fields = NULL;
+                        fields = nullptr;
                 } else if (value && strcmp(field, "Status:") == 0 && !strstr(value, "config-files") &&
                            !strstr(value, "not-installed")) {
                         json_object_set_new(packages, name,
@@ -66,7 +66,7 @@ static void parse_status(json_t *packages, char *text)
 static json_t *get_dpkg_packages(void)
 {
         static json_t *packages;
-        auto_free char *text = NULL;
+        auto_free char *text = nullptr;
 
         if (!packages && file_read_all(DATABASE "/status", SIZE_MAX, &text) > 0) {
                 packages = json_object();
@@ -88,7 +88,7 @@ static const char *find_info_file(const char *name, const char *suffix, char pat
 /* Returns {PATH: WORD} of a file with the lines "WORD PATH". */
 static json_t *read_table(const char *file)
 {
-        auto_free char *text = NULL;
+        auto_free char *text = nullptr;
         json_t *table = json_object();
         char absolute[PATH_MAX];
 
@@ -108,18 +108,18 @@ static json_t *read_table(const char *file)
 /* Returns the output, or NULL. The caller frees it. */
 static char *query_rpm(const char *mode, const char *format, const char *subject)
 {
-        char *text = NULL;
+        char *text = nullptr;
 
         if (get_dpkg_packages() || access(RPM, X_OK) == -1)
-                return NULL;
+                return nullptr;
         struct child_run run = {.argv = (char *[]){RPM, (char *)mode, "--queryformat", (char *)format, "--",
-                                                   (char *)subject, NULL},
+                                                   (char *)subject, nullptr},
                                 .limit = TOOL_TIMEOUT};
 
         if (child_run_and_read(&run, &text))
                 return text;
         free(text);
-        return NULL;
+        return nullptr;
 }
 
 static json_t *read_rpm_package(const char *name)
@@ -141,7 +141,7 @@ static json_t *read_rpm_package(const char *name)
                         json_object_set_new(conffiles, path, json_string(checksum));
         }
         return json_pack("{s:s, s:s, s:I, s:o, s:o}", "Status:", "install ok installed", "Version:", version,
-                         "time", (json_int_t)strtoll(time, NULL, 10), "conffiles", conffiles, "checksums",
+                         "time", (json_int_t)strtoll(time, nullptr, 10), "conffiles", conffiles, "checksums",
                          checksums);
 }
 
@@ -150,8 +150,7 @@ static void add_rpm_owners(json_t *own, json_t *files)
         const char *path;
         json_t *unused;
 
-        json_object_foreach(files, path, unused)
-        {
+        json_object_foreach (files, path, unused) {
                 auto_free char *names = query_rpm("-qf", "%{NAME}\n", path);
                 char *rest = names;
                 const char *name = strsep(&rest, "\n");
@@ -172,7 +171,7 @@ static json_t *get_package(const char *name)
                 of_rpm = json_object();
         if (!json_object_get(of_rpm, name))
                 json_object_set_new(of_rpm, name, read_rpm_package(name));
-        return json_is_object(json_object_get(of_rpm, name)) ? json_object_get(of_rpm, name) : NULL;
+        return json_is_object(json_object_get(of_rpm, name)) ? json_object_get(of_rpm, name) : nullptr;
 }
 
 /* Returns the paths of a package, one per line, or NULL. The caller frees them. */
@@ -189,8 +188,7 @@ static char *read_paths(const char *name)
         }
         FILE *to = memory_stream_open(&text, &size);
         json_t *checksums = json_object_get(get_package(name), "checksums");
-        json_object_foreach(checksums, path, unused)
-        {
+        json_object_foreach (checksums, path, unused) {
                 fprintf(to, "%s\n", path);
         }
         fclose(to);
@@ -225,8 +223,8 @@ int64_t packages_get_generation(void)
         struct stat st;
         glob_t found;
 
-        if (glob("{" DATABASE "/status,/var/lib/rpm/{Packages*,rpmdb.sqlite}}", GLOB_BRACE, NULL, &found) !=
-            0)
+        if (glob("{" DATABASE "/status,/var/lib/rpm/{Packages*,rpmdb.sqlite}}", GLOB_BRACE, nullptr,
+                 &found) != 0)
                 return 0;
         for (char **path = found.gl_pathv; *path; path++)
                 sum += stat(*path, &st) == 0 ? (int64_t)st.st_mtime + st.st_mtim.tv_nsec : 0;
@@ -262,7 +260,7 @@ void packages_add_paths_named(const char *name, const char *names, json_t *paths
 static bool differs_from_checksum(const char *path, const char *checksum)
 {
         char *argv[] = {strlen(checksum) == MD5_LENGTH ? "/usr/bin/md5sum" : "/usr/bin/sha256sum",
-                        (char *)path, NULL};
+                        (char *)path, nullptr};
         char output[128];
 
         return checksum[0] && child_run_tool(argv, TOOL_TIMEOUT, output, sizeof(output)) == 0 &&
@@ -277,8 +275,7 @@ json_t *packages_list_configuration(const char *name)
         const char *path;
 
         json_object_update(files, json_object_get(get_package(name), "conffiles"));
-        json_object_foreach(registry, path, unused)
-        {
+        json_object_foreach (registry, path, unused) {
                 if (json_has_string(registry, path, name))
                         json_object_set_new(files, path, json_string(json_get_string(checksums, path)));
         }
@@ -291,8 +288,7 @@ json_t *packages_list_changed_configuration(const char *name)
         json_t *changed = json_array(), *checksum;
         const char *path;
 
-        json_object_foreach(files, path, checksum)
-        {
+        json_object_foreach (files, path, checksum) {
                 if (access(path, F_OK) == -1 || differs_from_checksum(path, json_string_value(checksum)))
                         json_array_append_new(changed, json_string(path));
         }
@@ -330,7 +326,7 @@ json_t *packages_list_damage(const char *name, const json_t *skipped)
         auto_free char *paths = read_paths(name);
         int64_t installed_at = packages_get_install_time(name);
         json_t *damage = json_array();
-        const char *link = NULL;
+        const char *link = nullptr;
         struct stat st;
 
         for (char *rest = paths, *path;
@@ -385,16 +381,14 @@ json_t *packages_find_own(json_t *files, bool with_dependencies)
         json_t *own = json_object(), *value;
         const char *name;
 
-        json_object_foreach(files, name, value)
-        {
+        json_object_foreach (files, name, value) {
                 json_object_set_new(wanted, skip_usr(name), json_true());
         }
         if (json_object_size(wanted) == 0)
                 return own;
         add_rpm_owners(own, files);
-        json_object_foreach(get_dpkg_packages(), name, value)
-        {
-                auto_free char *paths = is_base_system(value) ? NULL : read_paths(name);
+        json_object_foreach (get_dpkg_packages(), name, value) {
+                auto_free char *paths = is_base_system(value) ? nullptr : read_paths(name);
                 for (char *rest = paths, *path; (path = strsep(&rest, "\n"));) {
                         if (!json_object_get(wanted, skip_usr(path)))
                                 continue;
@@ -412,15 +406,13 @@ void packages_remove_shipped(json_t *paths)
         json_t *unused;
         void *next;
 
-        json_object_foreach_safe(paths, next, name, unused)
-        {
+        json_object_foreach_safe (paths, next, name, unused) {
                 auto_free char *owners = query_rpm("-qf", "%{NAME}\n", name);
                 if (owners)
                         json_object_del(paths, name);
         }
-        json_object_foreach(get_dpkg_packages(), name, unused)
-        {
-                auto_free char *text = json_object_size(paths) > 0 ? read_paths(name) : NULL;
+        json_object_foreach (get_dpkg_packages(), name, unused) {
+                auto_free char *text = json_object_size(paths) > 0 ? read_paths(name) : nullptr;
                 for (char *rest = text, *path; (path = strsep(&rest, "\n"));) {
                         json_object_del(paths, path);
                         if (text_starts_with(path, "/usr/"))
@@ -434,11 +426,10 @@ void packages_remove_shipped(json_t *paths)
 json_t *packages_find_needed(const char *unit_file, const json_t *files)
 {
         json_t *needed = json_object(), *fields;
-        const char *name, *server = NULL;
+        const char *name, *server = nullptr;
         struct stat st;
 
-        json_object_foreach(get_dpkg_packages(), name, fields)
-        {
+        json_object_foreach (get_dpkg_packages(), name, fields) {
                 auto_free char *paths = read_paths(name);
                 for (char *rest = paths, *path; (path = strsep(&rest, "\n")) && path[0];) {
                         if (text_starts_with(skip_usr(path), "/lib/systemd/system/") &&
@@ -447,15 +438,14 @@ json_t *packages_find_needed(const char *unit_file, const json_t *files)
                         else if (!json_object_get(files, path) || stat(path, &st) == -1 ||
                                  !S_ISREG(st.st_mode))
                                 continue;
-                        add_with_dependencies(needed, name, NULL);
-                        add_with_dependencies(needed, json_get_string(fields, "Recommends:"), NULL);
+                        add_with_dependencies(needed, name, nullptr);
+                        add_with_dependencies(needed, json_get_string(fields, "Recommends:"), nullptr);
                         json_object_set_new(needed, name, json_boolean(!is_base_system(fields)));
                 }
         }
-        json_object_foreach(get_dpkg_packages(), name, fields)
-        {
+        json_object_foreach (get_dpkg_packages(), name, fields) {
                 if (server && text_has_word(json_get_string(fields, "Depends:"), server))
-                        add_with_dependencies(needed, name, NULL);
+                        add_with_dependencies(needed, name, nullptr);
         }
         return needed;
 }

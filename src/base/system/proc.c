@@ -73,9 +73,9 @@ pid_t proc_next_pid(DIR *list)
 /* The list is read at once, because the kernel skips entries if the caller reaps children between two reads. */
 pid_t *proc_read_children(pid_t thread)
 {
-        auto_free char *text = NULL;
+        auto_free char *text = nullptr;
         ssize_t n = file_read_all(PATH_FORMAT("/proc/%d/task/%d/children", thread, thread), SIZE_MAX, &text);
-        pid_t *children = n < 0 ? NULL : calloc((size_t)n / 2 + 2, sizeof(*children));
+        pid_t *children = n < 0 ? nullptr : calloc((size_t)n / 2 + 2, sizeof(*children));
         size_t count = 0;
 
         for (char *rest = text, *word; children && (word = strsep(&rest, " "));)
@@ -172,7 +172,7 @@ static char **split_arguments(const char *text, size_t n)
         for (size_t at = 0; at < n; at += strlen(text + at) + 1)
                 count++;
         char **arguments = calloc(1, (count + 1) * sizeof(*arguments) + n + 1);
-        char *word = arguments ? memcpy(arguments + count + 1, text, n) : NULL;
+        char *word = arguments ? memcpy(arguments + count + 1, text, n) : nullptr;
         for (size_t i = 0; word && i < count; i++, word += strlen(word) + 1)
                 arguments[i] = word;
         return arguments;
@@ -182,7 +182,7 @@ char **proc_read_arguments(pid_t pid)
 {
         char *text = malloc(COMMAND_LINE_SIZE);
         ssize_t n = text ? file_read_head(PROC_PATH(pid, "cmdline"), text, COMMAND_LINE_SIZE) : -ENOMEM;
-        char **arguments = n < 0 ? NULL : split_arguments(text, (size_t)n);
+        char **arguments = n < 0 ? nullptr : split_arguments(text, (size_t)n);
 
         free(text);
         if (!arguments)
@@ -239,7 +239,7 @@ void proc_parse_cgroups(const char *text, struct proc_cgroups *ret_cgroups)
 
 int proc_read_cgroups(pid_t pid, struct proc_cgroups *ret_cgroups)
 {
-        auto_free char *text = NULL;
+        auto_free char *text = nullptr;
         ssize_t n = file_read_all(PROC_PATH(pid, "cgroup"), SIZE_MAX, &text);
 
         proc_parse_cgroups(text ? text : "", ret_cgroups);
@@ -336,7 +336,7 @@ FILE *proc_open_mappings(pid_t pid)
 
 bool proc_next_mapping(FILE *mappings, struct proc_mapping *ret_mapping)
 {
-        auto_free char *line = NULL;
+        auto_free char *line = nullptr;
         size_t size = 0;
         unsigned major, minor;
         int name = 0;

@@ -112,7 +112,7 @@ int protection_lock_memory(struct protections *p)
         if (limit.rlim_cur != RLIM_INFINITY && !can_exceed_memlock_limit(&limit)) {
                 /* Do not call mlockall(), not even with MCL_CURRENT alone: it would lock the stack, which
                  * then could not grow beyond RLIMIT_MEMLOCK. */
-                dl_iterate_phdr(lock_elf_segments, NULL);
+                dl_iterate_phdr(lock_elf_segments, nullptr);
                 record_memlock_limit(p, limit.rlim_cur);
                 return 0;
         }

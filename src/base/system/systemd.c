@@ -13,7 +13,7 @@
 /* env(1) searches the PATH that it receives. */
 bool systemd_run(struct systemd_options options, const char *const *words, char **ret_output)
 {
-        const char *own_path = options.uses_own_path ? getenv("PATH") : NULL;
+        const char *own_path = options.uses_own_path ? getenv("PATH") : nullptr;
         char *path = (char *)PATH_FORMAT("PATH=%s", own_path ? own_path : CHILD_SEARCH_PATH);
         size_t count = 0;
 
@@ -25,7 +25,7 @@ bool systemd_run(struct systemd_options options, const char *const *words, char 
         argv[1] = "systemctl";
         memcpy(argv + 2, words, (count + 1) * sizeof(*argv));
         struct child_run run = {.argv = (char *const *)argv,
-                                .env = (char *[]){path, "LC_ALL=C", NULL},
+                                .env = (char *[]){path, "LC_ALL=C", nullptr},
                                 .limit = options.limit,
                                 .errors = options.errors};
         return child_run_and_read(&run, ret_output);
@@ -33,12 +33,12 @@ bool systemd_run(struct systemd_options options, const char *const *words, char 
 
 char *systemd_read_property(const char *unit, const char *property, span limit)
 {
-        char *value = NULL;
+        char *value = nullptr;
 
         if (!systemd_run((struct systemd_options){.limit = limit},
                          SYSTEMD_WORDS("show", "--value", "--property", property, "--", unit), &value)) {
                 free(value);
-                return NULL;
+                return nullptr;
         }
         size_t n = strlen(value);
         if (n > 0 && value[n - 1] == '\n')
@@ -48,7 +48,7 @@ char *systemd_read_property(const char *unit, const char *property, span limit)
 
 enum systemd_activity systemd_read_activity(const char *unit)
 {
-        auto_free char *state = NULL;
+        auto_free char *state = nullptr;
 
         if (systemd_run((struct systemd_options){.limit = SPAN_FOREVER},
                         SYSTEMD_WORDS("is-active", "--", unit), &state))
@@ -59,7 +59,7 @@ enum systemd_activity systemd_read_activity(const char *unit)
 /* Unlike the property UnitFileState, `is-enabled` knows the run levels of an init script. */
 bool systemd_is_enabled(const char *unit)
 {
-        auto_free char *state = NULL;
+        auto_free char *state = nullptr;
 
         (void)systemd_run((struct systemd_options){.limit = SPAN_FOREVER},
                           SYSTEMD_WORDS("is-enabled", "--", unit), &state);

@@ -18,7 +18,7 @@ struct systemd_options {
         bool uses_own_path; /* Find systemctl in the caller's PATH instead of the standard directories. */
 };
 
-#define SYSTEMD_WORDS(...) ((const char *[]){__VA_ARGS__, NULL})
+#define SYSTEMD_WORDS(...) ((const char *[]){__VA_ARGS__, nullptr})
 
 /* Runs systemctl in the C locale, and returns whether it has succeeded. Unless `ret_output` is NULL, the function stores
  * the output even after a failure, and the caller frees it. */

@@ -11,12 +11,12 @@
 /* An empty line separates the units. */
 static json_t *parse_units(char *text)
 {
-        json_t *units = json_array(), *unit = NULL;
+        json_t *units = json_array(), *unit = nullptr;
 
         for (char *value; (value = strsep(&text, "\n"));) {
                 const char *name = strsep(&value, "=");
                 if (!value) {
-                        unit = NULL;
+                        unit = nullptr;
                         continue;
                 }
                 if (!unit)
@@ -33,7 +33,7 @@ json_t *systemd_read_units(struct systemd_options options, const json_t *names, 
 {
         const char *const command[] = {"show", "--all", "--property", properties, "--"};
         size_t count = ARRAY_SIZE(command);
-        auto_free char *text = NULL;
+        auto_free char *text = nullptr;
 
         if (json_object_size(names) == 0) /* systemctl would describe systemd itself. */
                 return json_array();

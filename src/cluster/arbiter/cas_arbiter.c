@@ -62,7 +62,7 @@ static bool decode_arbiter_state(struct cas_arbiter *cas, const uint8_t *bytes, 
         *ret_renewal = reader_get_u64(&in);
         k->document_size = reader_get_u32(&in);
         const uint8_t *document =
-                k->document_size <= sizeof(k->document) ? reader_get_bytes(&in, k->document_size) : NULL;
+                k->document_size <= sizeof(k->document) ? reader_get_bytes(&in, k->document_size) : nullptr;
         if (!document || in.failed || reader_remaining(&in))
                 return false;
         memcpy(k->document, document, k->document_size);
@@ -207,6 +207,6 @@ bool cas_arbiter_on_swap_failed(struct cas_arbiter *cas, instant now, instant as
                 return false;
         cas->confirmed = asked_at;
         answer->stored = cas->state.version;
-        answer->document = NULL;
+        answer->document = nullptr;
         return true;
 }

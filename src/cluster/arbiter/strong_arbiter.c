@@ -64,7 +64,7 @@ void arbiter_prepare_request(struct cluster *c)
                                       .term = term,
                                       .newest = c->saved_version,
                                       .may_readmit = without,
-                                      .document = keep ? d : NULL,
+                                      .document = keep ? d : nullptr,
                                       .watermark = c->state.arbiter_watermark,
                                       .mark = history_mark_for_arbiter(c),
                                       .election = c->timing.election,

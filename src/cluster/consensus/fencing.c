@@ -76,7 +76,7 @@ const char *fencing_proof_of_stop(const struct cluster *c, const struct unconfir
         if (can_rely_on_watchdog(c, d->node, d->boot) && !peer_is_online(c, d->node) &&
             instant_reached(c->now, watchdog_reset_time(c, d->node)))
                 return "was reset by its watchdog";
-        return NULL;
+        return nullptr;
 }
 
 void fencing_unconfirmed_stop_advice(const struct cluster *c, uint8_t group, const struct unconfirmed_stop *d,

@@ -264,7 +264,7 @@ void leader_start_term(struct cluster *c)
 void leader_on_message(struct cluster *c, uint8_t from, const struct message *m)
 {
         struct peer *p = &c->peer[from];
-        const struct sent_message *s = m->ack.present ? peer_find_sent_message(p, m->ack.seq) : NULL;
+        const struct sent_message *s = m->ack.present ? peer_find_sent_message(p, m->ack.seq) : nullptr;
 
         if (peer_is_valid_voter(c, from) &&
             version_compare(p->status.newest, c->state.document.version) > 0) {

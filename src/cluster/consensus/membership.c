@@ -81,7 +81,7 @@ static const char *find_config_change_blocker(const struct cluster *c, uint64_t 
                 if (c->peer[i].status.config != c->settings->config)
                         return "has a different configuration file or has not reloaded it";
         }
-        return NULL;
+        return nullptr;
 }
 
 bool membership_all_voters_ready(const struct cluster *c)
@@ -134,7 +134,7 @@ static void log_deferred_change(struct cluster *c, const char *why, uint8_t node
 {
         if (c->deferred_since.us == INSTANT_LONG_AGO.us) {
                 c->deferred_since = c->now;
-                c->deferral_reason = NULL;
+                c->deferral_reason = nullptr;
         }
         if (!instant_reached(c->now, instant_add(c->deferred_since, DEFERRAL_LOG_DELAY)) ||
             (c->deferral_reason == why && c->deferral_node == node))

@@ -14,7 +14,7 @@ const struct sent_message *peer_find_sent_message(const struct peer *p, uint32_t
 {
         const struct sent_message *s = &p->sent[seq % SENT_HISTORY_SIZE];
 
-        return seq != 0 && s->seq == seq ? s : NULL;
+        return seq != 0 && s->seq == seq ? s : nullptr;
 }
 
 static bool echoes_recent_own_message(const struct cluster *c, const struct peer *p, const struct message *m)

@@ -316,7 +316,7 @@ static const char *cannot_resume_reason(const struct cluster *c, uint8_t g, cons
                                                span_multiply(c->timing.dead, 2)));
         if (instant_reached(c->now, instant_add(f->ready_since, wait)))
                 return "the other nodes have not confirmed that this node may resume the frozen group";
-        return NULL;
+        return nullptr;
 }
 
 /* If the frozen group cannot be resumed under its epoch, stops it or parks it (releases it but keeps it

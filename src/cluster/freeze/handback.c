@@ -161,7 +161,7 @@ static bool group_may_stay_on_node(const struct cluster *c, uint8_t g, const str
             (a->move_target != NODE_NONE && a->move_target != node) ||
             placement_stopped_groups(c->settings, &c->state.document) & unit)
                 return false;
-        return placement_groups_fit_on_node(&q, unit, leader_groups_on_node(c, node) & ~unit, node, NULL);
+        return placement_groups_fit_on_node(&q, unit, leader_groups_on_node(c, node) & ~unit, node, nullptr);
 }
 
 /* Counts one handback. Returns false if the limit has been reached. */

@@ -78,7 +78,7 @@ const char *failure_policy_fence_reason(const struct cluster *c, uint8_t node)
                     !cluster_group_report(c, node, g).repair && can_fence(c, node))
                         return "a group has failed there (setting 'on-failure = fence')";
         }
-        return NULL;
+        return nullptr;
 }
 
 bool failure_policy_blocks_group(const struct cluster *c, uint8_t g, const struct assignment *a)

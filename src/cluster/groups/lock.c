@@ -269,7 +269,7 @@ enum command_error lock_revoke(struct cluster *c, uint8_t g)
 
 bool cluster_get_lock_info(const struct cluster *c, uint8_t group, struct cluster_lock_info *ret_lock)
 {
-        const struct assignment *a = is_lock(c, group) ? group_assignment(c, group) : NULL;
+        const struct assignment *a = is_lock(c, group) ? group_assignment(c, group) : nullptr;
 
         if (!a)
                 return false;

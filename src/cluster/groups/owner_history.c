@@ -12,9 +12,10 @@ uint64_t owner_history_recent_owners(const struct assignment *a)
 static struct assignment *find_tracked_group(struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
-        struct assignment *a = group->promotable ? document_find_group(&c->state.document, group->id) : NULL;
+        struct assignment *a =
+                group->promotable ? document_find_group(&c->state.document, group->id) : nullptr;
 
-        return a && !epoch_is_none(a->epoch) ? a : NULL;
+        return a && !epoch_is_none(a->epoch) ? a : nullptr;
 }
 
 static void set_history(struct cluster *c, struct assignment *a, struct epoch last_run, uint64_t owners)

@@ -291,7 +291,7 @@ const char *ownership_start_blocked_reason(struct cluster *c, uint8_t g, const s
                 return "the previously active node has not confirmed that it stopped the group";
         if (fencing_has_split_brain_risk(c, g))
                 return "another node might start the group at the same time, and has not been fenced yet";
-        return NULL;
+        return nullptr;
 }
 
 static void log_start_blocked(struct cluster *c, uint8_t g, const struct assignment *a, const char *why)

@@ -130,7 +130,7 @@ static const char *restart_reason(struct cluster *c, uint8_t g)
         /* Do nothing while no committed version is known, as is the case at first in a new haven-core. */
         if (!c->settings->group[g].restart_with || maintenance_is_unmanaged_on(c, g, c->settings->self) ||
             c->committed.version.n == 0)
-                return NULL;
+                return nullptr;
         for (uint64_t left = c->settings->group[g].restart_with; left; left &= left - 1) {
                 uint8_t provider = (uint8_t)__builtin_ctzll(left);
                 if (is_provider_down(c, provider))
@@ -148,13 +148,13 @@ static const char *restart_reason(struct cluster *c, uint8_t g)
         if (now.groups != known->groups)
                 *known = now;
         return now.epochs == known->epochs
-                       ? NULL
+                       ? nullptr
                        : "a group that it depends on has restarted (setting 'restart-with')";
 }
 
 void restart_with_stop_if_needed(struct cluster *c, uint8_t g)
 {
-        const char *why = c->ownership[g].state == OWNERSHIP_FAILED ? NULL : restart_reason(c, g);
+        const char *why = c->ownership[g].state == OWNERSHIP_FAILED ? nullptr : restart_reason(c, g);
 
         if (why)
                 ownership_stop_group(c, g, why);
@@ -171,7 +171,7 @@ const char *restart_with_frozen_stop_reason(struct cluster *c, uint8_t g)
                 bool freezes_next = ownership->state == OWNERSHIP_STARTED && is_moving_away(c, provider);
                 if (freezes_next || ownership->freezing.phase != FREEZE_NONE ||
                     ownership->freezing.resuming || is_frozen_for_failback(c, provider))
-                        return NULL;
+                        return nullptr;
         }
         return restart_reason(c, g);
 }

@@ -61,7 +61,7 @@ const struct cluster_group *start_order_pending_dependency(const struct cluster 
                                               !restart_with_is_provider_ready(c, first)))
                         return &c->settings->group[first];
         }
-        return NULL;
+        return nullptr;
 }
 
 static bool is_held_state(enum ownership_state h)

@@ -441,13 +441,13 @@ const struct assignment *leader_find_or_add_group(struct cluster *c, uint8_t g)
         if (a)
                 return a;
         if (detach_blocking_node(c, g) != NODE_NONE)
-                return NULL;
+                return nullptr;
         if (ensure_free_group_entry(c))
                 return edit_group_assignment(c, g);
         cluster_log(
                 c, EVENT_GROUP_BLOCKED, CODE_STATE_FULL, c->settings->group[g].name,
                 "cannot be started, because the maximum number of groups is reached. Groups that were removed from the configuration still count while an offline node might be running them; start the offline nodes, or run 'haven confirm-off NODE' for each node that is off");
-        return NULL;
+        return nullptr;
 }
 
 /* Returns false if the caller must not choose a node for the group now. This applies if the group has just

@@ -27,7 +27,7 @@ static const struct assignment *assignment_if_may_fail_over_here(const struct cl
 
         if (!a || a->owner == NODE_NONE || is_self(c, a->owner) || c->ownership[g].state != OWNERSHIP_NONE ||
             is_lock(c, g))
-                return NULL;
+                return nullptr;
         return a;
 }
 

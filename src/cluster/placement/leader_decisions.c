@@ -199,7 +199,8 @@ static bool may_move_now(const struct cluster *c, const struct placement_query *
 {
         if (p->reason == PLACEMENT_FAILBACK && has_cloud_start_in_progress(c, unit))
                 return false;
-        return placement_groups_fit_on_node(q, unit, leader_groups_on_node(c, p->to) & ~unit, p->to, NULL) &&
+        return placement_groups_fit_on_node(q, unit, leader_groups_on_node(c, p->to) & ~unit, p->to,
+                                            nullptr) &&
                (must_leave_node(p->reason) ||
                 (!has_pending_switchover(c, unit, p->to) && !has_promotion_in_progress(c, unit)));
 }
@@ -320,7 +321,7 @@ void leader_assign_lock(struct cluster *c, uint8_t g, uint8_t to, enum placement
 
         /* A lock has no node list, so place_group() does not use the placement query, which may be NULL. */
         assert(c->settings->group[g].node_count == 0);
-        place_group(c, NULL, g, &p, true);
+        place_group(c, nullptr, g, &p, true);
 }
 
 static bool is_any_group_frozen_on(const struct cluster *c, uint64_t unit, uint8_t node)
@@ -398,7 +399,7 @@ static void update_assignments(struct cluster *c)
         uint64_t handled = 0;
 
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
-                const struct assignment *a = is_lock(c, g) ? NULL : leader_find_or_add_group(c, g);
+                const struct assignment *a = is_lock(c, g) ? nullptr : leader_find_or_add_group(c, g);
                 if (a && leader_reconcile_group(c, g, a) && detach_blocking_node(c, g) == NODE_NONE)
                         handled |= 1ULL << g;
         }

@@ -372,7 +372,7 @@ static bool fits_without_displacing(const struct placement_context *ctx, const s
                                     uint8_t node)
 {
         return placement_groups_fit_on_node(ctx->q, u->groups, ctx->placed[node] | ctx->resident[node], node,
-                                            NULL);
+                                            nullptr);
 }
 
 /* Returns whether the colocated groups `u` fit on the node if they displace the groups that come later in the
@@ -380,7 +380,7 @@ static bool fits_without_displacing(const struct placement_context *ctx, const s
 static bool fits_by_displacing(const struct placement_context *ctx, const struct colocation_unit *u,
                                uint8_t node)
 {
-        return placement_groups_fit_on_node(ctx->q, u->groups, ctx->placed[node], node, NULL);
+        return placement_groups_fit_on_node(ctx->q, u->groups, ctx->placed[node], node, nullptr);
 }
 
 /* Returns whether the unit could stay with its owner, but may return to the node if it prefers that one. It
@@ -392,7 +392,8 @@ static bool may_fail_back(const struct placement_context *ctx, const struct colo
                !u->failed_dependents && ctx->q->stable[u->main_group] & BIT(node) &&
                ctx->q->settings->group[u->main_group].policy.failback != FAILBACK_MANUAL &&
                fits_by_displacing(ctx, u, u->owner) &&
-               placement_groups_fit_on_node(ctx->q, u->groups, ctx->retrying[node] & ~u->groups, node, NULL);
+               placement_groups_fit_on_node(ctx->q, u->groups, ctx->retrying[node] & ~u->groups, node,
+                                            nullptr);
 }
 
 /* Returns how badly the node serves the colocated groups `u`: a degraded node is worse than any number of
@@ -520,7 +521,7 @@ static void place_failed_dependents(struct placement_context *ctx, const struct 
         uint64_t usable =
                 u->failed_dependents & ~with_dependents(ctx->q->settings, u->failed_dependents, unusable);
         if (usable && !placement_groups_fit_on_node(ctx->q, usable, ctx->placed[node] | ctx->resident[node],
-                                                    node, NULL))
+                                                    node, nullptr))
                 usable = 0;
         if (usable)
                 ctx->placed[node] |= usable;
@@ -579,7 +580,7 @@ static const struct colocation_unit *find_unit_in_the_way(const struct placement
                                                           const struct placement *ret)
 {
         enum rank limit = has_room_for_retry(ctx, u) ? RANK_PARTIAL : RANK_RETRY;
-        const struct colocation_unit *found = NULL;
+        const struct colocation_unit *found = nullptr;
 
         for (const struct colocation_unit *v = ctx->unit; v < ctx->unit + ctx->unit_count; v++) {
                 uint8_t node = ret[v->main_group].to;
@@ -589,7 +590,7 @@ static const struct colocation_unit *find_unit_in_the_way(const struct placement
                 enum rank rank = eligibility_rank(placement_eligibility_for_groups(ctx->q, u->groups, node));
                 if (rank <= limit &&
                     placement_groups_fit_on_node(ctx->q, u->groups, ctx->placed[node] & ~v->groups, node,
-                                                 NULL) &&
+                                                 nullptr) &&
                     find_best_node(ctx, v, BIT(node), TIER_SETTLED).tier <= TIER_ELIGIBLE) {
                         found = v;
                         limit = rank;

@@ -62,7 +62,7 @@ static inline bool eligibility_is_not_ready(enum eligibility p)
 /* Returns whether the node is in the group's list. */
 static inline bool is_in_node_list(const struct cluster_group *g, uint8_t node)
 {
-        return memchr(g->node, node, g->node_count) != NULL;
+        return memchr(g->node, node, g->node_count) != nullptr;
 }
 
 /* The input of placement. placement_build_query() fills it from the state machine. */

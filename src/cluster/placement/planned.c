@@ -135,8 +135,8 @@ struct planned_obstacle planned_predict_standby(const struct cluster *c, uint8_t
 
         if (c->state.document.member[node].standby)
                 return o;
-        what_if_simulate(c, &(struct what_if_scenario){.group = CLUSTER_GROUPS_MAX}, now, NULL);
-        what_if_simulate(c, &what, to, NULL);
+        what_if_simulate(c, &(struct what_if_scenario){.group = CLUSTER_GROUPS_MAX}, now, nullptr);
+        what_if_simulate(c, &what, to, nullptr);
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 if (!(groups & 1ULL << g) || is_lock(c, g))
                         continue;

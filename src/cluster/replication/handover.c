@@ -37,7 +37,7 @@ static uint64_t handover_nodes(const struct cluster *c, uint8_t g)
 uint64_t handover_asynchronous_target(const struct cluster *c, uint8_t g)
 {
         uint64_t nodes = c->settings->group[g].promoted_by_move;
-        const struct assignment *a = nodes ? group_assignment(c, g) : NULL;
+        const struct assignment *a = nodes ? group_assignment(c, g) : nullptr;
 
         return a ? nodes & node_bit(a->move_target) : 0;
 }
@@ -45,7 +45,7 @@ uint64_t handover_asynchronous_target(const struct cluster *c, uint8_t g)
 /* Returns the candidates that the group's owner reports. */
 static uint64_t reported_candidates(const struct cluster *c, uint8_t g)
 {
-        const struct assignment *a = handover_nodes(c, g) ? group_assignment(c, g) : NULL;
+        const struct assignment *a = handover_nodes(c, g) ? group_assignment(c, g) : nullptr;
 
         if (!a || a->owner == NODE_NONE || !peer_is_online(c, a->owner))
                 return 0;

@@ -46,7 +46,7 @@ static const struct mirror_peer *find_peer(const struct mirror_facts *f, int nod
         for (const struct mirror_peer *p = f->peer; p < f->peer + f->peer_count; p++)
                 if (p->node == node)
                         return p;
-        return NULL;
+        return nullptr;
 }
 
 /* Returns true if the peer is online, and has said how recent its files are. */
@@ -229,7 +229,7 @@ static struct mirror_verdict judge_former_primary(struct mirror_memory *m, const
  * online node has more. */
 static bool is_ahead_of_last_primary(const struct mirror_memory *m, const struct mirror_facts *f)
 {
-        const struct mirror_report *last = NULL;
+        const struct mirror_report *last = nullptr;
 
         for (const struct mirror_peer *p = f->peer; p < f->peer + f->peer_count; p++) {
                 if (is_ahead(p, &f->copy))

@@ -9,10 +9,10 @@ static constexpr int SLOW_RATIO = 10;
 static constexpr uint64_t SLOW_TIME_MS = 100;
 /* A replica that is catching up loads its own disk. */
 static constexpr uint64_t SLOW_TIME_WHILE_CATCHING_UP_MS = 1000;
-#define CONFIRMATION_TIME              span_s(5)
+#define CONFIRMATION_TIME span_s(5)
 /* A disk that is slow only under load seems to recover whenever its replica has left the set. Each such relapse therefore
  * doubles the time that a recovery must last, up to about 20 minutes. */
-#define RECOVERY_TIME        span_s(10)
+#define RECOVERY_TIME span_s(10)
 static constexpr int RELAPSES_MAX = 7;
 #define RELAPSES_RESET_AFTER span_s(600)
 

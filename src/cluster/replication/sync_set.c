@@ -243,7 +243,7 @@ struct last_sync_set replication_last_known_set(const struct cluster *c, const s
 {
         const struct document *d = &c->state.document;
         const struct assignment *a =
-                next->sync_set || !next->serial ? NULL : document_find_group_const(d, next->group);
+                next->sync_set || !next->serial ? nullptr : document_find_group_const(d, next->group);
 
         if (!a || !c->valid || !epoch_equal(a->data_choice, next->data_choice))
                 return (struct last_sync_set){0};

@@ -340,7 +340,7 @@ static bool explain_address_conflict(const struct cluster *c, uint8_t g, struct 
 static bool explain_standby(const struct cluster *c, uint8_t g, struct state_reason *r)
 {
         const struct cluster_group *group = &c->settings->group[g];
-        const char *node = NULL;
+        const char *node = nullptr;
 
         for (uint8_t i = 0; i < group->node_count; i++) {
                 enum eligibility e = eligibility_of_node(c, g, group->node[i]);
@@ -664,7 +664,7 @@ static const char *find_leaving_dependent(const struct cluster *c, uint8_t g, ui
                     cluster_group_report(c, node, o).state >= OWNERSHIP_STARTING)
                         return c->settings->group[o].name;
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Explains why the group has not yet left its former node, and whether it serves clients there. */

@@ -101,7 +101,9 @@ void restart_cost_fill_report(struct cluster *c, instant now, uint8_t to, struct
 /* Returns the report of this node or of an online peer, or NULL. */
 static const struct restart_report *node_restart_report(const struct cluster *c, uint8_t node)
 {
-        return is_self(c, node) ? &c->restarts.own : peer_is_online(c, node) ? &c->peer[node].restart : NULL;
+        return is_self(c, node)          ? &c->restarts.own
+               : peer_is_online(c, node) ? &c->peer[node].restart
+                                         : nullptr;
 }
 
 /* Returns the group with the longest restart time that any node reports. The fields `dead` and `gap` of the

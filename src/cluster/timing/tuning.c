@@ -111,7 +111,7 @@ void tuning_on_message(struct cluster *c, const struct message *m, uint8_t link)
         record_heartbeat_gap(c, m->from, link);
         /* An acknowledgment that was sent immediately measures the round-trip time. */
         const struct sent_message *s =
-                m->ack.present && m->wants_grant ? peer_find_sent_message(p, m->ack.seq) : NULL;
+                m->ack.present && m->wants_grant ? peer_find_sent_message(p, m->ack.seq) : nullptr;
         /* Skip an acknowledgment that the peer repeats because no grant arrived. */
         if (s && instant_before(p->acked_send_time, s->at))
                 record_delay(c, link, m->from, elapsed_excluding_pauses(c, m->from, s->at));

@@ -19,7 +19,7 @@
 
 static void apply_timing_profile(const struct config_entry *cluster, struct config *c)
 {
-        const struct config_entry *profile = cluster ? config_entry_find(cluster, "profile") : NULL;
+        const struct config_entry *profile = cluster ? config_entry_find(cluster, "profile") : nullptr;
         const char *name = profile && profile->value_count == 1 ? profile->value[0].text : "default";
         bool fast = strcmp(name, "fast") == 0, wan = strcmp(name, "wan") == 0;
 
@@ -44,7 +44,7 @@ static void build_cluster(struct config_tree *t, struct config *c)
                                 "the cluster section is missing; add cluster NAME { key = /etc/haven/key }");
         } else {
                 config_parse_section_name(t, cluster, c->cluster, sizeof(c->cluster));
-                config_build_settings(t, cluster, "cluster", NULL, c, c);
+                config_build_settings(t, cluster, "cluster", nullptr, c, c);
         }
         apply_timing_profile(cluster, c);
 }
@@ -136,7 +136,7 @@ static void build_node(struct config_tree *t, const struct config_entry *e, stru
         }
         n->place = e->place;
         config_parse_section_name(t, e, n->name, sizeof(n->name));
-        config_build_settings(t, e, "node", NULL, n, c);
+        config_build_settings(t, e, "node", nullptr, n, c);
         if (!config_entry_find(e, "address") && !config_entry_find(e, "multicast") &&
             !config_entry_find(e, "broadcast") && !config_entry_find(e, "serial") && !t->incomplete)
                 config_error(t, e->place,
@@ -200,7 +200,7 @@ static void build_resource(struct config_tree *t, const struct config_entry *e, 
         if (type->build)
                 type->build(t, e, r, g, c);
         else
-                config_build_settings(t, e, e->keyword, NULL, r, c);
+                config_build_settings(t, e, e->keyword, nullptr, r, c);
         if (type->finish)
                 type->finish(r);
         g->resource_count++;
@@ -295,7 +295,7 @@ static void build_group(struct config_tree *t, const struct config_entry *e, str
         g->place = e->place;
         config_parse_section_name(t, e, g->name, sizeof(g->name));
         g->id = text_hash(g->name);
-        config_build_settings(t, e, "group", NULL, g, c);
+        config_build_settings(t, e, "group", nullptr, g, c);
         config_apply_node_conditions(t, e, c, g);
         add_restart_with_ordering(g);
         g->resource = config_xcalloc(e->child_count + 1, sizeof(*g->resource));
@@ -333,7 +333,7 @@ static void build_watchdog(struct config_tree *t, const struct config_entry *e, 
                 config_error(t, e->place, "the watchdog section cannot have a name; write watchdog { ... }");
         c->watchdog.present = true;
         c->watchdog.place = e->place;
-        config_build_settings(t, e, "watchdog", NULL, &c->watchdog, c);
+        config_build_settings(t, e, "watchdog", nullptr, &c->watchdog, c);
 }
 
 static void build_web(struct config_tree *t, const struct config_entry *e, struct config *c)
@@ -349,7 +349,7 @@ static void build_web(struct config_tree *t, const struct config_entry *e, struc
                 config_error(t, e->place, "the web section cannot have a name; write web { ... }");
         c->web.present = true;
         c->web.place = e->place;
-        config_build_settings(t, e, "web", NULL, &c->web, c);
+        config_build_settings(t, e, "web", nullptr, &c->web, c);
         if (c->web.address_count == 0)
                 ip_parse("127.0.0.1", &c->web.address[c->web.address_count++]);
 }
@@ -366,7 +366,7 @@ static void build_fence(struct config_tree *t, const struct config_entry *e, str
                 }
         f->place = e->place;
         config_parse_section_name(t, e, f->name, sizeof(f->name));
-        config_build_settings(t, e, "fence", NULL, f, c);
+        config_build_settings(t, e, "fence", nullptr, f, c);
         c->fence_count++;
 }
 
@@ -400,7 +400,7 @@ static void report_unknown_sections(struct config_tree *t)
         for (size_t i = 0; i < t->root->child_count && !config_error_limit_reached(t); i++) {
                 const struct config_entry *e = t->root->child[i];
                 if (!e->is_section || text_index(e->keyword, known, count) < 0)
-                        config_report_unknown_entry(t, t->root, "root", NULL, e);
+                        config_report_unknown_entry(t, t->root, "root", nullptr, e);
                 else if (strcmp(e->keyword, "cluster") == 0 && config_entry_find(t->root, "cluster") != e)
                         config_report_duplicate(
                                 t, e, config_entry_find(t->root, "cluster")->title,

@@ -42,7 +42,7 @@ static void build_real_server(struct config_tree *t, const struct config_entry *
                                                 "remove one of the two definitions");
                         return;
                 }
-        config_build_settings(t, e, "real", NULL, r, c);
+        config_build_settings(t, e, "real", nullptr, r, c);
         /* The server inherits from its pool every setting that it does not set itself. */
         const struct config_real_server own = *r;
         *r = p->server_defaults;
@@ -78,11 +78,11 @@ static struct config_entry *clone_check_for_server(const struct config_entry *e,
 
         ip_format(&r->ip, address);
         snprintf(port, sizeof(port), "%u", r->port);
-        struct config_entry *mine = config_clone_check_for_host(e, address, r->port ? port : NULL);
+        struct config_entry *mine = config_clone_check_for_host(e, address, r->port ? port : nullptr);
         bool has_port = config_find_setting("check", e->title, "port") && strcmp(e->title, "mirror") != 0;
 
         if (has_port && r->port && !config_entry_find(e, "port") && !config_entry_find(e, "socket")) {
-                struct config_entry *setting = config_entry_new("port", NULL, e->place);
+                struct config_entry *setting = config_entry_new("port", nullptr, e->place);
                 config_entry_add_value(setting, port, e->place.line);
                 config_entry_add_child(mine, setting);
         }
@@ -136,7 +136,7 @@ static void build_pool(struct config_tree *t, const struct config_entry *e, stru
         d->pool_count++;
         p->place = e->place;
         config_parse_section_name(t, e, p->name, sizeof(p->name));
-        config_build_settings(t, e, "pool", NULL, &p->server_defaults, c);
+        config_build_settings(t, e, "pool", nullptr, &p->server_defaults, c);
         p->server = config_xcalloc(e->child_count + 1, sizeof(*p->server));
         p->check = config_xcalloc(e->child_count + 1, sizeof(*p->check));
         for (size_t i = 0; i < e->child_count && !config_error_limit_reached(t); i++) {
@@ -208,7 +208,7 @@ static void build_virtual_service(struct config_tree *t, const struct config_ent
                 return;
         }
         d->virtual_count++;
-        config_build_settings(t, e, "virtual", NULL, v, c);
+        config_build_settings(t, e, "virtual", nullptr, v, c);
         /* The default scheduler is wlc (weighted least connections). The nftables backend lacks connection
          * counts, and uses wrr (weighted round robin). */
         if (!config_entry_find(e, "scheduler"))
@@ -236,7 +236,7 @@ void config_build_director(struct config_tree *t, const struct config_entry *e, 
         r->director = d;
         for (size_t i = 0; i < g->node_count; i++)
                 d->node_id[d->node_count++] = c->node[g->node[i]].id;
-        config_build_settings(t, e, "director", NULL, d, c);
+        config_build_settings(t, e, "director", nullptr, d, c);
         d->pool = config_xcalloc(e->child_count + 1, sizeof(*d->pool));
         d->virtual = config_xcalloc(e->child_count + 1, sizeof(*d->virtual));
         for (size_t i = 0; i < e->child_count && !config_error_limit_reached(t); i++) {

@@ -84,7 +84,7 @@ const struct config_setting *config_find_setting(const char *section, const char
         for (size_t i = 0; (setting = schema_next_setting(section, kind, &i));)
                 if (strcmp(setting->name, name) == 0)
                         return setting;
-        return NULL;
+        return nullptr;
 }
 
 void config_report_duplicate(struct config_tree *t, const struct config_entry *e, const char *name,
@@ -106,7 +106,7 @@ static const char *format_section_label(const struct config_entry *e, char *text
 /* Returns the name of a section in which the entry would be valid, or NULL. */
 static const char *find_section_accepting_entry(const char *section, const struct config_entry *e)
 {
-        const char *home = NULL;
+        const char *home = nullptr;
         const struct config_setting *setting;
         size_t n = strlen(section);
 
@@ -116,7 +116,7 @@ static const char *find_section_accepting_entry(const char *section, const struc
                 return config_parse_resource_type(e->keyword) != RESOURCE_NONE ||
                                        strcmp(e->keyword, "check") == 0
                                ? "group"
-                               : NULL;
+                               : nullptr;
         for (size_t i = 0; (setting = schema_setting_at(i)); i++)
                 if (strcmp(setting->name, e->keyword) == 0 &&
                     (!home || strncmp(setting->section, section, n) == 0)) {
@@ -194,7 +194,7 @@ void config_build_settings(struct config_tree *t, const struct config_entry *sec
         for (size_t i = 0; (setting = schema_next_setting(name, kind, &i));) {
                 const struct config_entry *e = config_entry_find(section, setting->name);
                 if (e && e->is_section)
-                        e = NULL; /* A setting that is written as a section is reported in the next loop. */
+                        e = nullptr; /* A setting that is written as a section is reported in the next loop. */
                 if (!e || !setting->is_list)
                         store_default(setting, to);
                 if (e && setting->repeatable)

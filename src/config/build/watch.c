@@ -17,7 +17,7 @@
 
 static char *expand_port_placeholder(char *text, const char *port)
 {
-        const char *at = port ? strstr(text, PORT_PLACEHOLDER) : NULL;
+        const char *at = port ? strstr(text, PORT_PLACEHOLDER) : nullptr;
 
         if (!at)
                 return text;
@@ -31,7 +31,7 @@ static char *expand_port_placeholder(char *text, const char *port)
 static char *expand_placeholders(const char *text, const char *host, const char *port, bool url)
 {
         const char *at = strstr(text, HOST_PLACEHOLDER);
-        char *result = NULL;
+        char *result = nullptr;
         size_t size;
 
         if (!at)
@@ -106,7 +106,7 @@ struct config_entry *config_clone_check_for_host(const struct config_entry *chec
         for (size_t i = 0; (setting = schema_next_setting("check", check->title, &i));) {
                 if (!defaults_to_host(check, setting))
                         continue;
-                struct config_entry *to = config_entry_new(setting->name, NULL, check->place);
+                struct config_entry *to = config_entry_new(setting->name, nullptr, check->place);
                 config_entry_add_value(to, host, check->place.line);
                 config_entry_add_child(copy, to);
         }
@@ -117,7 +117,7 @@ char *config_format_check_template(const struct config_entry *check, const struc
                                    const struct config *c)
 {
         struct setting_target from = {.object = (void *)built, .config = c};
-        char *result = NULL;
+        char *result = nullptr;
         size_t size;
         FILE *to = memory_stream_open(&result, &size);
         const struct config_setting *row;
@@ -169,7 +169,7 @@ static void build_service_check(struct config_tree *t, const struct config_entry
         k->check = config_xcalloc(w->host_count + 1, sizeof(*k->check));
         for (size_t h = 0; h < w->host_count && good; h++) {
                 size_t errors_before = t->error_count;
-                struct config_entry *mine = config_clone_check_for_host(e, w->host[h], NULL);
+                struct config_entry *mine = config_clone_check_for_host(e, w->host[h], nullptr);
                 k->check[h] = config_xcalloc(1, sizeof(**k->check));
                 good = config_build_check(t, mine, k->check[h], c) && t->error_count == errors_before &&
                        !config_error_limit_reached(t);
@@ -219,7 +219,7 @@ static void build_watch_service(struct config_tree *t, const struct config_entry
         w->service_count++;
         s->place = e->place;
         config_parse_section_name(t, e, s->name, sizeof(s->name));
-        config_build_settings(t, e, "watch service", NULL, s, c);
+        config_build_settings(t, e, "watch service", nullptr, s, c);
         s->check = config_xcalloc(e->child_count + 1, sizeof(*s->check));
         for (size_t i = 0; i < e->child_count && !config_error_limit_reached(t); i++) {
                 const struct config_entry *child = e->child[i];
@@ -258,7 +258,7 @@ void config_build_watch(struct config_tree *t, const struct config_entry *e, str
         c->watch_count++;
         w->place = e->place;
         config_parse_section_name(t, e, w->name, sizeof(w->name));
-        config_build_settings(t, e, "watch", NULL, w, c);
+        config_build_settings(t, e, "watch", nullptr, w, c);
         while (w->host && w->host[w->host_count])
                 w->host_count++;
         w->service = config_xcalloc(e->child_count + 1, sizeof(*w->service));

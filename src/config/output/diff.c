@@ -70,8 +70,8 @@ static int diff_resource(const struct config_resource *a, const struct config_re
         const void *x = directors ? (const void *)a->director : a;
         const void *y = directors ? (const void *)b->director : b;
 
-        int count = diff_settings(config_resource_type_name(a->kind), NULL, TARGET(x, NULL), TARGET(y, NULL),
-                                  who, to);
+        int count = diff_settings(config_resource_type_name(a->kind), nullptr, TARGET(x, nullptr),
+                                  TARGET(y, nullptr), who, to);
 
         if (resource_type_of(a)->compare_extra)
                 count += resource_type_of(a)->compare_extra(a, b, who, to);
@@ -80,7 +80,7 @@ static int diff_resource(const struct config_resource *a, const struct config_re
 
 bool config_resource_equal(const struct config_resource *a, const struct config_resource *b)
 {
-        return a->kind == b->kind && strcmp(a->name, b->name) == 0 && diff_resource(a, b, "", NULL) == 0;
+        return a->kind == b->kind && strcmp(a->name, b->name) == 0 && diff_resource(a, b, "", nullptr) == 0;
 }
 
 static const struct config_resource *find_resource(const struct config_group *g,
@@ -89,7 +89,7 @@ static const struct config_resource *find_resource(const struct config_group *g,
         for (size_t i = 0; i < g->resource_count; i++)
                 if (g->resource[i].kind == like->kind && strcmp(g->resource[i].name, like->name) == 0)
                         return &g->resource[i];
-        return NULL;
+        return nullptr;
 }
 
 /* The checks of a group or a node. */
@@ -103,13 +103,13 @@ static const struct config_check *find_check(const struct check_list *in, const 
         for (size_t i = 0; i < in->count; i++)
                 if (in->check[i].type == like->type && strcmp(in->check[i].name, like->name) == 0)
                         return &in->check[i];
-        return NULL;
+        return nullptr;
 }
 
 /* Reports a change in the start order of the resources that both groups have. */
 static int diff_start_order(const struct config_group *a, const struct config_group *b, FILE *to)
 {
-        const struct config_resource *last = NULL;
+        const struct config_resource *last = nullptr;
 
         for (size_t i = 0; i < b->resource_count; i++) {
                 const struct config_resource *old = find_resource(a, &b->resource[i]);
@@ -162,8 +162,8 @@ static int diff_checks(const struct check_list *a, const struct check_list *b, c
                         continue;
                 }
                 snprintf(who, sizeof(who), "%s, check %s", owner, check->name);
-                count += diff_settings("check", config_check_type_name(check->type), TARGET(old, NULL),
-                                       TARGET(check, NULL), who, to);
+                count += diff_settings("check", config_check_type_name(check->type), TARGET(old, nullptr),
+                                       TARGET(check, nullptr), who, to);
                 if (old->patient != check->patient && old->timeout.us == check->timeout.us)
                         count += report_change(to, "%s: timeout %s\n", who,
                                                old->patient ? "added" : "removed");
@@ -177,7 +177,8 @@ static int diff_group(const struct config *a, const struct config_group *x, cons
         char who[64];
 
         snprintf(who, sizeof(who), "group %s", x->name);
-        return diff_settings("group", NULL, TARGET(x, a), TARGET(y, b), who, to) + diff_resources(x, y, to) +
+        return diff_settings("group", nullptr, TARGET(x, a), TARGET(y, b), who, to) +
+               diff_resources(x, y, to) +
                diff_checks(&(struct check_list){x->check, x->check_count},
                            &(struct check_list){y->check, y->check_count}, who, to);
 }
@@ -190,7 +191,7 @@ static const void *find_by_name(const void *list, size_t count, size_t size, con
                 if (strcmp(at, name) == 0)
                         return at;
         }
-        return NULL;
+        return nullptr;
 }
 
 static const struct config_alert *find_alert(const struct config *c, const char *name)
@@ -198,7 +199,7 @@ static const struct config_alert *find_alert(const struct config *c, const char 
         for (size_t i = 0; i < c->alert_count; i++)
                 if (strcmp(c->alert[i].name, name) == 0)
                         return &c->alert[i];
-        return NULL;
+        return nullptr;
 }
 
 static int diff_alerts(const struct config *a, const struct config *b, FILE *to)
@@ -248,7 +249,7 @@ static int diff_services(const struct config *a, const struct config_watch *x, c
                         count += report_change(to, "%s: %s\n", who, fresh ? "checks changed" : "removed");
                 if (!fresh)
                         continue;
-                count += diff_settings("watch service", NULL, TARGET(old, a), TARGET(fresh, b), who, to);
+                count += diff_settings("watch service", nullptr, TARGET(old, a), TARGET(fresh, b), who, to);
         }
         for (size_t i = 0; i < y->service_count; i++)
                 if (!find_by_name(x->service, x->service_count, sizeof(*x->service), y->service[i].name))
@@ -270,7 +271,7 @@ static int diff_watches(const struct config *a, const struct config *b, FILE *to
                         count += report_change(to, "%s: removed\n", who);
                         continue;
                 }
-                count += diff_settings("watch", NULL, TARGET(old, a), TARGET(&b->watch[w], b), who, to);
+                count += diff_settings("watch", nullptr, TARGET(old, a), TARGET(&b->watch[w], b), who, to);
                 count += diff_services(a, old, b, &b->watch[w], to);
         }
         for (size_t i = 0; i < b->watch_count; i++)
@@ -291,7 +292,8 @@ static int diff_nodes(const struct config *a, const struct config *b, FILE *to)
                         count += report_change(to, "%s: removed\n", who);
                         continue;
                 }
-                count += diff_settings("node", NULL, TARGET(&a->node[i], a), TARGET(&b->node[n], b), who, to);
+                count += diff_settings("node", nullptr, TARGET(&a->node[i], a), TARGET(&b->node[n], b), who,
+                                       to);
                 count += diff_checks(&(struct check_list){a->node[i].check, a->node[i].check_count},
                                      &(struct check_list){b->node[n].check, b->node[n].check_count}, who, to);
         }
@@ -313,8 +315,8 @@ static int diff_fence_devices(const struct config *a, const struct config *b, FI
                 if (!fresh)
                         count += report_change(to, "%s: removed\n", who);
                 else
-                        count += diff_settings("fence", NULL, TARGET(&a->fence[i], a), TARGET(fresh, b), who,
-                                               to);
+                        count += diff_settings("fence", nullptr, TARGET(&a->fence[i], a), TARGET(fresh, b),
+                                               who, to);
         }
         for (size_t i = 0; i < b->fence_count; i++)
                 if (!find_by_name(a->fence, a->fence_count, sizeof(*a->fence), b->fence[i].name))
@@ -326,8 +328,9 @@ static int diff_web(const struct config *a, const struct config *b, FILE *to)
 {
         if (a->web.present != b->web.present)
                 return report_change(to, "web: %s\n", b->web.present ? "added" : "removed");
-        return a->web.present ? diff_settings("web", NULL, TARGET(&a->web, a), TARGET(&b->web, b), "web", to)
-                              : 0;
+        return a->web.present
+                       ? diff_settings("web", nullptr, TARGET(&a->web, a), TARGET(&b->web, b), "web", to)
+                       : 0;
 }
 
 static bool has_same_timing(const struct config *a, const struct config *b)
@@ -338,7 +341,7 @@ static bool has_same_timing(const struct config *a, const struct config *b)
 
 int config_diff(const struct config *old, const struct config *fresh, FILE *to)
 {
-        int count = diff_settings("cluster", NULL, TARGET(old, old), TARGET(fresh, fresh), "cluster", to);
+        int count = diff_settings("cluster", nullptr, TARGET(old, old), TARGET(fresh, fresh), "cluster", to);
 
         /* If the timing values differ too, diff_settings() has printed them. */
         if (old->timing_unset != fresh->timing_unset && has_same_timing(old, fresh))
@@ -376,7 +379,7 @@ static bool has_same_links(const struct config *a, const struct config_node *x, 
 {
         const struct config_setting *setting;
 
-        for (size_t i = 0; (setting = schema_next_setting("node", NULL, &i));) {
+        for (size_t i = 0; (setting = schema_next_setting("node", nullptr, &i));) {
                 if (!TEXT_IS_ONE_OF(setting->name, "address", "local-address", "multicast", "broadcast",
                                     "serial"))
                         continue;
@@ -512,7 +515,7 @@ static const struct config_pool *find_pool(const struct config_director *d, cons
                 if (strcmp(p->name, like->name) == 0)
                         return p;
         }
-        return NULL;
+        return nullptr;
 }
 
 static const struct config_virtual_service *find_virtual_service(const struct config_director *d,
@@ -520,13 +523,13 @@ static const struct config_virtual_service *find_virtual_service(const struct co
                                                                  size_t place)
 {
         for (size_t i = 0; i < d->virtual_count; i++) {
-                const struct config_virtual_service
-                        *v = &d->virtual[wrapped_index(place, i, d->virtual_count)];
+                const struct config_virtual_service *v =
+                        &d->virtual[wrapped_index(place, i, d->virtual_count)];
                 if (strcmp(v->name, like->name) == 0 && v->transport == like->transport &&
                     v->version == like->version)
                         return v;
         }
-        return NULL;
+        return nullptr;
 }
 
 int config_diff_directors(const struct config_director *a, const struct config_director *b, const char *who,

@@ -59,7 +59,7 @@ static uint64_t digest_text(const char *text)
  * compared quickly. */
 static void digest_director(const struct config *c, struct config_director *d)
 {
-        char *text = NULL;
+        char *text = nullptr;
         size_t size = 0;
         FILE *to = memory_stream_open(&text, &size);
 

@@ -48,7 +48,7 @@ static void print_checks(const struct config *c, const struct config_check *chec
 static void print_node(const struct config *c, const struct config_node *n, FILE *to)
 {
         fprintf(to, "node %s {\n", n->name);
-        config_print_settings("node", NULL, n, c, "    ", to);
+        config_print_settings("node", nullptr, n, c, "    ", to);
         print_checks(c, n->check, n->check_count, to);
         fputs("}\n", to);
 }
@@ -56,7 +56,7 @@ static void print_node(const struct config *c, const struct config_node *n, FILE
 static void print_group(const struct config *c, const struct config_group *g, FILE *to)
 {
         fprintf(to, "\ngroup %s {\n", g->name);
-        config_print_settings("group", NULL, g, c, "    ", to);
+        config_print_settings("group", nullptr, g, c, "    ", to);
         for (size_t i = 0; i < g->resource_count; i++) {
                 const struct config_resource *r = &g->resource[i];
                 const char *kind = config_resource_type_name(r->kind);
@@ -66,7 +66,7 @@ static void print_group(const struct config *c, const struct config_group *g, FI
                 if (resource_type_of(r)->print)
                         resource_type_of(r)->print(c, r, to);
                 else
-                        config_print_settings(kind, NULL, r, c, "        ", to);
+                        config_print_settings(kind, nullptr, r, c, "        ", to);
                 fputs("    }\n", to);
         }
         print_checks(c, g->check, g->check_count, to);
@@ -76,7 +76,7 @@ static void print_group(const struct config *c, const struct config_group *g, FI
 static void print_service(const struct config *c, const struct config_service *s, FILE *to)
 {
         fprintf(to, "    service %s {\n", s->name);
-        config_print_settings("watch service", NULL, s, c, "        ", to);
+        config_print_settings("watch service", nullptr, s, c, "        ", to);
         for (size_t i = 0; i < s->check_count; i++) {
                 fprintf(to, "        check %s {\n", config_check_type_name(s->check[i].type));
                 for (const char *line = s->check[i].text; line && *line; line += strcspn(line, "\n") + 1)
@@ -89,7 +89,7 @@ static void print_service(const struct config *c, const struct config_service *s
 static void print_watch(const struct config *c, const struct config_watch *w, FILE *to)
 {
         fprintf(to, "\nwatch %s {\n", w->name);
-        config_print_settings("watch", NULL, w, c, "    ", to);
+        config_print_settings("watch", nullptr, w, c, "    ", to);
         for (size_t i = 0; i < w->service_count; i++)
                 print_service(c, &w->service[i], to);
         fputs("}\n", to);
@@ -109,18 +109,18 @@ void config_print(const struct config *c, FILE *to)
 {
         const char *arbiter = config_arbiter_type_name(c->arbiter.type);
 
-        print_section(c, "cluster", NULL, c->cluster, c, to);
+        print_section(c, "cluster", nullptr, c->cluster, c, to);
         /* config_renumber_nodes() leaves a nameless entry in place of a node that has been removed. */
         for (size_t i = 0; i < c->node_count; i++)
                 if (c->node[i].name[0])
                         print_node(c, &c->node[i], to);
         print_section(c, "arbiter", arbiter, arbiter, &c->arbiter, to);
         if (c->watchdog.present)
-                print_section(c, "watchdog", NULL, NULL, &c->watchdog, to);
+                print_section(c, "watchdog", nullptr, nullptr, &c->watchdog, to);
         if (c->web.present)
-                print_section(c, "web", NULL, NULL, &c->web, to);
+                print_section(c, "web", nullptr, nullptr, &c->web, to);
         for (size_t i = 0; i < c->fence_count; i++)
-                print_section(c, "fence", NULL, c->fence[i].name, &c->fence[i], to);
+                print_section(c, "fence", nullptr, c->fence[i].name, &c->fence[i], to);
         for (size_t i = 0; i < c->group_count; i++)
                 print_group(c, &c->group[i], to);
         for (size_t i = 0; i < c->watch_count; i++)
@@ -136,7 +136,7 @@ char *config_reparsable_text(const struct config *c)
 {
         static const char *const times[] = {"\n    heartbeat = ", "\n    dead = ", "\n    warn = "};
         auto_free struct config *copy = config_xcalloc(1, sizeof(*copy));
-        char *text = NULL;
+        char *text = nullptr;
         size_t size = 0;
         FILE *to = memory_stream_open(&text, &size);
 
@@ -160,12 +160,12 @@ char *config_reparsable_text(const struct config *c)
 void config_print_pool(const struct config *c, const struct config_pool *p, FILE *to)
 {
         fprintf(to, "        pool %s {\n", p->name);
-        config_print_settings("pool", NULL, &p->server_defaults, c, "            ", to);
+        config_print_settings("pool", nullptr, &p->server_defaults, c, "            ", to);
         for (size_t i = 0; i < p->server_count; i++) {
                 fputs("            real ", to);
                 config_print_quoted(p->server[i].name, to);
                 fputs(" {\n", to);
-                config_print_settings("real", NULL, &p->server[i], c, "                ", to);
+                config_print_settings("real", nullptr, &p->server[i], c, "                ", to);
                 fputs("            }\n", to);
         }
         for (size_t i = 0; i < p->check_count; i++) {
@@ -183,13 +183,13 @@ void config_print_virtual_service(const struct config *c, const struct config_vi
         fputs("        virtual ", to);
         config_print_quoted(v->name, to);
         fputs(" {\n", to);
-        config_print_settings("virtual", NULL, v, c, "            ", to);
+        config_print_settings("virtual", nullptr, v, c, "            ", to);
         fputs("        }\n", to);
 }
 
 void config_print_director(const struct config *c, const struct config_director *d, FILE *to)
 {
-        config_print_settings("director", NULL, d, c, "        ", to);
+        config_print_settings("director", nullptr, d, c, "        ", to);
         for (size_t i = 0; i < d->pool_count; i++)
                 config_print_pool(c, &d->pool[i], to);
         for (size_t i = 0; i < d->virtual_count; i++)
@@ -227,7 +227,7 @@ static const struct config_setting *find_setting(const struct section_stack *s, 
         for (size_t i = 0; (setting = schema_next_setting(s->name[s->depth], s->type[s->depth], &i));)
                 if (strncmp(setting->name, name, n) == 0 && setting->name[n] == '\0')
                         return setting;
-        return NULL;
+        return nullptr;
 }
 
 void config_for_each_line(const char *text, config_line_fn *on_line, void *user)

@@ -38,8 +38,8 @@ static void mask_url_credentials(const char *text, FILE *to)
 /* Masks the password in sip:USER:PASSWORD@HOST. */
 static void mask_sip_password(const char *text, FILE *to)
 {
-        const char *user = strchr(text, ':'), *colon = user ? strchr(user + 1, ':') : NULL;
-        const char *at = colon ? strrchr(colon, '@') : NULL;
+        const char *user = strchr(text, ':'), *colon = user ? strchr(user + 1, ':') : nullptr;
+        const char *at = colon ? strrchr(colon, '@') : nullptr;
 
         if (at)
                 fprintf(to, "%.*s" REDACT_PLACEHOLDER "%s", (int)(colon + 1 - text), text, at);
@@ -79,8 +79,8 @@ static void mask_options(const char *text, FILE *to)
 {
         while (*text) {
                 size_t n = secret_option_name_length(text), length = strcspn(text, "=,;&? \t");
-                const char *host = memmem(text, length, "://", 3), *at = host ? strchr(host, '@') : NULL;
-                const char *colon = at ? memchr(host + 3, ':', (size_t)(at - host - 3)) : NULL;
+                const char *host = memmem(text, length, "://", 3), *at = host ? strchr(host, '@') : nullptr;
+                const char *colon = at ? memchr(host + 3, ':', (size_t)(at - host - 3)) : nullptr;
                 if (n > 0 || colon) {
                         fprintf(to, "%.*s" REDACT_PLACEHOLDER, (int)(colon ? (size_t)(colon - text) : n) + 1,
                                 text);
@@ -94,7 +94,7 @@ static void mask_options(const char *text, FILE *to)
 
 static char *masked_copy(mask_fn *hide, const char *text)
 {
-        char *result = NULL;
+        char *result = nullptr;
         size_t size;
         FILE *to = memory_stream_open(&result, &size);
 
@@ -122,7 +122,7 @@ static bool option_takes_secret(const char *option, size_t n, const char *value)
         /* Nagios plugins use -p PASSWORD (or a port), -C COMMUNITY (or a number of days) and -a
          * USER:PASSWORD. ipmitool uses -P, and curl uses -u. */
         size_t number = strspn(value, "0123456789"), length = strcspn(value, " \t");
-        bool login = memchr(value, ':', length) != NULL;
+        bool login = memchr(value, ':', length) != nullptr;
         return number < length && !strchr(name, ',') &&
                (text_list_contains("-p,-P,-C", name) || (login && text_list_contains("-a,-u,--user", name)));
 }
@@ -222,7 +222,7 @@ static mask_fn *select_mask_function(const struct config_setting *setting)
                 return mask_sip_password;
         return setting->type == &value_type_command || setting->type == &value_type_mirror_command
                        ? mask_arguments
-                       : NULL;
+                       : nullptr;
 }
 
 /* Copies one value in the format of config_print_quoted() to `raw`, without quotes and escapes. Returns the
@@ -253,7 +253,7 @@ char *secret_mask_raw_value(const struct config_setting *setting, const char *va
 char *secret_mask_setting(const struct config_setting *setting, const char *text)
 {
         mask_fn *hide = select_mask_function(setting);
-        char *result = NULL, *raw;
+        char *result = nullptr, *raw;
         size_t size;
 
         if (!hide)
@@ -396,7 +396,7 @@ static void register_value_if_secret(const char *name, size_t length, const char
 
 static void register_line_secrets(void *user, const struct config_line *line)
 {
-        mask_fn *hide = line->setting ? select_mask_function(line->setting) : NULL;
+        mask_fn *hide = line->setting ? select_mask_function(line->setting) : nullptr;
 
         if (!line->value || (line->setting && !hide))
                 return;
@@ -416,5 +416,5 @@ static void register_line_secrets(void *user, const struct config_line *line)
 
 void secret_register_for_redaction(const struct config *c)
 {
-        config_for_each_line(c->text, register_line_secrets, NULL);
+        config_for_each_line(c->text, register_line_secrets, nullptr);
 }

@@ -117,7 +117,7 @@ static bool parse_argument(struct argv_splitter *s)
         s->word[s->length] = '\0';
         s->argv = config_xreallocarray(s->argv, s->argc + 2, sizeof(char *));
         s->argv[s->argc++] = config_xstrdup(s->word);
-        s->argv[s->argc] = NULL;
+        s->argv[s->argc] = nullptr;
         return true;
 }
 
@@ -144,7 +144,7 @@ char **argv_split(const char *text, char *why, size_t why_size)
         if (good)
                 return s.argv;
         argv_free(s.argv);
-        return NULL;
+        return nullptr;
 }
 
 void argv_free(char **argv)
@@ -156,7 +156,7 @@ void argv_free(char **argv)
 
 char *argv_join(char *const *argv)
 {
-        char *text = NULL;
+        char *text = nullptr;
         size_t size;
         FILE *to = memory_stream_open(&text, &size);
 

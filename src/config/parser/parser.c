@@ -266,7 +266,7 @@ static void parse_list(struct config_parser *parser, struct config_entry *e)
 static void parse_values(struct config_parser *parser, struct config_entry *parent, const char *word,
                          int line)
 {
-        struct config_entry *last = parent->child_count ? parent->child[parent->child_count - 1] : NULL;
+        struct config_entry *last = parent->child_count ? parent->child[parent->child_count - 1] : nullptr;
         bool goes_on = parser->token == TOKEN_APPEND && last && !last->is_section &&
                        strcmp(last->keyword, word) == 0;
 
@@ -275,7 +275,7 @@ static void parse_values(struct config_parser *parser, struct config_entry *pare
                 report_unexpected_token(parser);
                 return;
         }
-        struct config_entry *e = goes_on ? last : add_entry(parser, parent, word, NULL, line);
+        struct config_entry *e = goes_on ? last : add_entry(parser, parent, word, nullptr, line);
         parser->setting = e->keyword;
         parser->setting_line = parser->token_line;
         if (parser->token == TOKEN_WORD)
@@ -300,7 +300,7 @@ static void parse_section(struct config_parser *parser, struct config_entry *par
 /* Parses one setting, section or include("FILE") directive. The current token is its keyword. */
 static void parse_entry(struct config_parser *parser, struct config_entry *parent, const char *section)
 {
-        auto_free char *word = config_xstrdup(parser->token_text), *title = NULL;
+        auto_free char *word = config_xstrdup(parser->token_text), *title = nullptr;
         bool is_include = strcmp(word, "include") == 0;
         int line = parser->token_line;
 
@@ -318,12 +318,12 @@ static void parse_entry(struct config_parser *parser, struct config_entry *paren
                         next_token(parser);
                 }
                 if (is_include || !is_punctuation(parser, '{')) {
-                        report_incomplete_entry(parser, section, word, line, title != NULL);
+                        report_incomplete_entry(parser, section, word, line, title != nullptr);
                 } else {
                         struct config_entry *e = add_entry(parser, parent, word, title, line);
                         e->is_section = true;
                         if (!section)
-                                parse_section(parser, e, NULL);
+                                parse_section(parser, e, nullptr);
                         else if (has_section(section, word))
                                 parse_section(parser, e, schema_subsection_name(section, word));
                         else
@@ -433,7 +433,7 @@ static void include_matching_files(struct config_tree *t, struct config_location
 {
         glob_t found = {0};
 
-        int e = glob(pattern, GLOB_ERR, NULL, &found);
+        int e = glob(pattern, GLOB_ERR, nullptr, &found);
         if (e != 0 && e != GLOB_NOMATCH) {
                 config_error(t, place, "cannot include %s: %s", pattern, strerror(errno));
                 t->incomplete = true;

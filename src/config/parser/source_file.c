@@ -60,7 +60,7 @@ static void warn_if_non_root_writable(const char *path, const struct stat *st,
  * described in `why`. */
 static bool is_text(const char *text, ssize_t n, char why[static SOURCE_REASON_SIZE])
 {
-        const char *nul = n > 0 ? memchr(text, '\0', (size_t)n) : NULL;
+        const char *nul = n > 0 ? memchr(text, '\0', (size_t)n) : nullptr;
         int line = 1;
 
         why[0] = '\0';
@@ -97,7 +97,7 @@ char *config_source_read_fd(int fd, char why[static SOURCE_REASON_SIZE])
                 snprintf(why, SOURCE_REASON_SIZE, "it is larger than %d MiB", FILE_SIZE_MAX >> 20);
         if (n > FILE_SIZE_MAX || !is_text(text, n, why)) {
                 free(text);
-                return NULL;
+                return nullptr;
         }
         normalize_text(text);
         return text;
@@ -107,7 +107,7 @@ char *config_source_read_file(const char *path, char why[static SOURCE_REASON_SI
 {
         /* Check and read through one descriptor, so that both apply to the same file. */
         auto_close int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
-        char *text = NULL;
+        char *text = nullptr;
         struct stat st;
 
         if (fd == -1 || fstat(fd, &st) == -1) {
@@ -121,7 +121,7 @@ char *config_source_read_file(const char *path, char why[static SOURCE_REASON_SI
                         snprintf(why, SOURCE_REASON_SIZE, "it changed while it was being read; try again");
                 if (!whole || !is_text(text, n, why)) {
                         free(text);
-                        text = NULL;
+                        text = nullptr;
                 } else {
                         warn_if_non_root_writable(path, &st, why);
                         normalize_text(text);

@@ -37,7 +37,7 @@ static size_t edit_distance(const char *a, const char *b)
 
 const char *config_suggest_spelling(const char *text, const char *const *known, size_t count)
 {
-        const char *best = NULL;
+        const char *best = nullptr;
         size_t best_distance = SIZE_MAX;
 
         for (size_t i = 0; i < count; i++) {
@@ -48,5 +48,5 @@ const char *config_suggest_spelling(const char *text, const char *const *known, 
                 }
         }
         /* If more than a third of the characters differ, it is probably a different word. */
-        return best && best_distance * 3 <= strlen(best) ? best : NULL;
+        return best && best_distance * 3 <= strlen(best) ? best : nullptr;
 }

@@ -54,7 +54,7 @@ static void *grow_list(void *list, size_t count, size_t size)
 
 void config_tree_init(struct config_tree *t, const char *vocabulary)
 {
-        *t = (struct config_tree){.root = config_entry_new("", NULL, (struct config_location){0}),
+        *t = (struct config_tree){.root = config_entry_new("", nullptr, (struct config_location){0}),
                                   .schema_root = vocabulary};
 }
 
@@ -127,7 +127,7 @@ void config_error_to_stderr(void *user, const char *file, int line, const char *
 
 void config_warning(struct config_tree *t, struct config_location where, const char *format, ...)
 {
-        char *text, *notes = NULL;
+        char *text, *notes = nullptr;
         size_t size;
         va_list args;
 
@@ -136,7 +136,7 @@ void config_warning(struct config_tree *t, struct config_location where, const c
         va_start(args, format);
         int n = vasprintf(&text, format, args);
         va_end(args);
-        FILE *to = n == -1 ? NULL : open_memstream(&notes, &size);
+        FILE *to = n == -1 ? nullptr : open_memstream(&notes, &size);
         assert(to);
         sanitize_message(text);
         fputs(t->warnings ? t->warnings : "", to);
@@ -198,7 +198,7 @@ struct config_entry *config_entry_new(const char *word, const char *title, struc
         struct config_entry *e = config_xcalloc(1, sizeof(*e));
 
         e->keyword = config_xstrdup(word);
-        e->title = title ? config_xstrdup(title) : NULL;
+        e->title = title ? config_xstrdup(title) : nullptr;
         e->place = where;
         return e;
 }
@@ -235,7 +235,7 @@ const struct config_entry *config_entry_find(const struct config_entry *e, const
         for (size_t i = 0; i < e->child_count; i++)
                 if (strcmp(e->child[i]->keyword, word) == 0)
                         return e->child[i];
-        return NULL;
+        return nullptr;
 }
 
 size_t config_entry_count(const struct config_entry *e, const char *word)

@@ -11,7 +11,7 @@
 
 const char *const provider_kind_names[] = {
         "none",      "hetzner-floating",   "hetzner-alias", "aws-private", "aws-elastic",
-        "aws-route", "openstack-floating", "script",        NULL};
+        "aws-route", "openstack-floating", "script",        nullptr};
 static_assert(ARRAY_SIZE(provider_kind_names) == PROVIDER_TYPE_COUNT + 1, "every provider has a name");
 
 static int parse_region(const struct config_setting *setting, const struct setting_target *to,

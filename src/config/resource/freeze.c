@@ -17,7 +17,7 @@ enum freeze_method config_freeze_method(const struct config_resource *r)
  * resources. */
 static const char *find_group_freeze_blocker(const struct config_group *g)
 {
-        bool has_address = false, has_server = config_replicated_resource(g) != NULL;
+        bool has_address = false, has_server = config_replicated_resource(g) != nullptr;
 
         for (size_t i = 0; i < g->resource_count; i++) {
                 has_address |= g->resource[i].kind == RESOURCE_ADDRESS;
@@ -33,7 +33,7 @@ static const char *find_group_freeze_blocker(const struct config_group *g)
          * server instead of being refused and trying the next node. */
         if (!has_address)
                 return "it has no virtual IP";
-        return has_server ? NULL : "it has no service, process or database";
+        return has_server ? nullptr : "it has no service, process or database";
 }
 
 bool config_find_freeze_blocker(const struct config_group *g, char *text, size_t size)
@@ -46,7 +46,7 @@ bool config_find_freeze_blocker(const struct config_group *g, char *text, size_t
                 }
         const char *why = find_group_freeze_blocker(g);
         text_copy(text, size, why ? why : "");
-        return why != NULL;
+        return why != nullptr;
 }
 
 bool config_group_can_freeze(const struct config_group *g)

@@ -26,7 +26,7 @@ static int parse_mac(const struct config_setting *setting, const struct setting_
                         return value_reject(
                                 why, size,
                                 "is not a valid MAC address; write, for example, 02:00:00:00:01:01");
-                mac[i] = (uint8_t)strtoul(at, NULL, 16);
+                mac[i] = (uint8_t)strtoul(at, nullptr, 16);
         }
         if (mac[0] & 1 || memcmp(mac, zero_mac, MAC_SIZE) == 0)
                 return value_reject(why, size,
@@ -59,7 +59,7 @@ static const struct config_group *find_group_with_same_mac(const struct config *
                              strcmp(x->device, r->address.device) == 0))
                                 return o;
                 }
-        return NULL;
+        return nullptr;
 }
 
 static void validate_mac(struct config_tree *t, const struct config *c, const struct config_group *g,

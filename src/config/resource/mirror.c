@@ -133,7 +133,7 @@ const char *config_receiver_setting_name(const struct config_setting *setting)
         size_t first = offsetof(struct config_resource, mirror.options);
 
         if (setting->offset < first || setting->offset >= first + sizeof(struct config_mirror))
-                return NULL;
+                return nullptr;
         /* `owners` needs another name in a receiver's file, where that keyword already lists the addresses of
          * the nodes. */
         return strcmp(setting->name, "owners") == 0 ? "file-owners" : setting->name;

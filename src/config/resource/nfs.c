@@ -52,7 +52,7 @@ const char *config_nfs_mirrored_export(const struct config_group *g, const struc
                         if (m->kind == RESOURCE_MIRROR &&
                             (path_is_within(*e, m->name) || path_is_within(m->name, *e)))
                                 return *e;
-        return NULL;
+        return nullptr;
 }
 
 /* Requires the exported directories and the clients' recovery state to be on storage that fails over with the

@@ -95,7 +95,7 @@ void config_ocf_add_parameter(struct config_tree *t, const struct config_entry *
         r->ocf.parameters = config_xreallocarray(r->ocf.parameters, n + 2, sizeof(*r->ocf.parameters));
         r->ocf.parameter_place =
                 config_xreallocarray(r->ocf.parameter_place, n + 1, sizeof(*r->ocf.parameter_place));
-        r->ocf.parameters[n + 1] = NULL;
+        r->ocf.parameters[n + 1] = nullptr;
         char *text = config_xasprintf("%s=%s", e->keyword, e->value[0].text);
         /* Keep the parameters sorted by name. Their order in the file has no meaning, so it must not affect
          * the comparison of two files. */
@@ -124,7 +124,7 @@ const char *config_ocf_find_parameter(const struct config_resource *r, const cha
         for (size_t i = 0; i < count_parameters(r); i++)
                 if (strncmp(r->ocf.parameters[i], like, n) == 0)
                         return r->ocf.parameters[i] + n;
-        return NULL;
+        return nullptr;
 }
 
 static void print_parameter_change(const char *text, const char *old, const char *fresh, const char *who,
@@ -163,7 +163,7 @@ int config_ocf_diff_parameters(const struct config_resource *a, const struct con
                         continue;
                 count++;
                 if (to)
-                        print_parameter_change(b->ocf.parameters[i], NULL,
+                        print_parameter_change(b->ocf.parameters[i], nullptr,
                                                strchr(b->ocf.parameters[i], '=') + 1, who, to);
         }
         return count;
@@ -280,7 +280,7 @@ bool config_disks_fence_old_owner(const struct config *c, const struct config_gr
                     (r->kind == RESOURCE_OCF && config_ocf_manages_disk(r->ocf.agent)))
                         return false;
         }
-        return config_first_filesystem(g) != NULL;
+        return config_first_filesystem(g) != nullptr;
 }
 
 const struct config_resource *config_find_exclusive_data_resource(const struct config_group *g)
@@ -289,5 +289,5 @@ const struct config_resource *config_find_exclusive_data_resource(const struct c
                 if (g->resource[i].kind == RESOURCE_FILESYSTEM ||
                     (g->resource[i].kind == RESOURCE_OCF && config_ocf_has_exclusive_data(&g->resource[i])))
                         return &g->resource[i];
-        return NULL;
+        return nullptr;
 }

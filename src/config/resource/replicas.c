@@ -31,7 +31,7 @@ static struct config_replica *find_or_add_replica(const struct setting_target *t
         size_t at = 0;
 
         if (validate_node_name(to, name, why, size) != 0)
-                return NULL;
+                return nullptr;
         while (at < r->database.replica_count && strcmp(r->database.replica[at].node, name) < 0)
                 at++;
         if (at == r->database.replica_count || strcmp(r->database.replica[at].node, name) != 0) {

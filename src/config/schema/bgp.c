@@ -7,7 +7,7 @@
 
 #define BGP_FIELD_SIZE(field) sizeof(((struct config_bgp *)0)->field)
 
-const char *const config_bgp_daemons[] = {"no", "bird", "frr", NULL};
+const char *const config_bgp_daemons[] = {"no", "bird", "frr", nullptr};
 
 static int parse_sessions(const struct config_setting *setting, const struct setting_target *to,
                           const char *text, char *why, size_t size)

@@ -15,9 +15,11 @@ extern const struct value_type type_bgp_sessions, type_bgp_daemon;
          .default_value = "",                                                                                \
          .original_default = "",                                                                             \
          .help = "control socket of the routing daemon; default: that of its package"},                      \
-        {                                                                                                    \
-                section, "bgp-sessions", &type_bgp_sessions,                                                 \
-                        .is_list = true, .offset = (offset_of_bgp) + offsetof(struct config_bgp, sessions),  \
-                        .default_value = "", .original_default = "",                                         \
-                        .help = "BGP sessions through which clients reach the address; default: all"         \
-        }
+                {section,                                                                                    \
+                 "bgp-sessions",                                                                             \
+                 &type_bgp_sessions,                                                                         \
+                 .is_list = true,                                                                            \
+                 .offset = (offset_of_bgp) + offsetof(struct config_bgp, sessions),                          \
+                 .default_value = "",                                                                        \
+                 .original_default = "",                                                                     \
+                 .help = "BGP sessions through which clients reach the address; default: all"}

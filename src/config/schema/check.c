@@ -6,18 +6,19 @@
 
 #define SOCKET_PATH_SIZE 108 /* The size of sun_path in unix(7). */
 
-static const char *const http_methods[] = {"GET", "HEAD", "OPTIONS", "POST", NULL};
-static const char *const redirect_modes[] = {"stay", "follow", NULL};
-static const char *const dns_types[] = {"A", "AAAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT", NULL};
-static const char *const http_versions[] = {"1.1", "2", NULL};
+static const char *const http_methods[] = {"GET", "HEAD", "OPTIONS", "POST", nullptr};
+static const char *const redirect_modes[] = {"stay", "follow", nullptr};
+static const char *const dns_types[] = {"A",   "AAAA", "CNAME", "MX",  "NS",
+                                        "PTR", "SOA",  "SRV",   "TXT", nullptr};
+static const char *const http_versions[] = {"1.1", "2", nullptr};
 
-static const char *const command_styles[] = {"exit", "nagios", "mon", NULL};
-static const char *const nagios_warning_modes[] = {"works", "fails", NULL};
-static const char *const load_minutes[] = {"1", "5", "15", NULL};
-static const char *const login_tls_modes[] = {"none", "starttls", "tls", NULL};
-static const char *const redis_tls_modes[] = {"none", "tls", NULL};
-static const char *const sip_transports[] = {"udp", "tcp", NULL};
-static const char *const sql_tls_modes[] = {"none", "starttls", NULL};
+static const char *const command_styles[] = {"exit", "nagios", "mon", nullptr};
+static const char *const nagios_warning_modes[] = {"works", "fails", nullptr};
+static const char *const load_minutes[] = {"1", "5", "15", nullptr};
+static const char *const login_tls_modes[] = {"none", "starttls", "tls", nullptr};
+static const char *const redis_tls_modes[] = {"none", "tls", nullptr};
+static const char *const sip_transports[] = {"udp", "tcp", nullptr};
+static const char *const sql_tls_modes[] = {"none", "starttls", nullptr};
 
 /* clang-format off */
 /* The first settings of every protocol with a login. */
@@ -410,5 +411,5 @@ const struct config_setting *schema_check_setting_at(size_t i)
                 for (const struct config_setting *setting = tables[k]; setting->name; setting++)
                         if (i-- == 0)
                                 return setting;
-        return NULL;
+        return nullptr;
 }

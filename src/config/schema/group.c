@@ -10,12 +10,12 @@
 
 #define GROUP_OFFSET(field) offsetof(struct config_group, field)
 
-static const char *const schema_stop_failure_actions[] = {"block", "reset", "fence", NULL};
+static const char *const schema_stop_failure_actions[] = {"block", "reset", "fence", nullptr};
 const char *const schema_failure_actions[] = {"restart", "move",  "stop",    "block",
-                                              "ignore",  "fence", "standby", NULL};
-static const char *const schema_exclusive_modes[] = {"address", "data", NULL};
+                                              "ignore",  "fence", "standby", nullptr};
+static const char *const schema_exclusive_modes[] = {"address", "data", nullptr};
 
-static const char *const initial_states[] = {"started", "stopped", "maintenance", NULL};
+static const char *const initial_states[] = {"started", "stopped", "maintenance", nullptr};
 
 const struct config_setting schema_group_settings[] = {
         {"group", "nodes", &value_type_nodes, .is_list = true, .required = true, .offset = GROUP_OFFSET(node),

@@ -48,17 +48,22 @@
                  .max = 1000000000,                                                                          \
                  .default_value = "0",                                                                       \
                  .help = "upper connection threshold; 0 is unlimited"},                                      \
-        {                                                                                                    \
-                section, "connections-again", &value_type_int,                                               \
-                        .offset = REAL_SERVER_OFFSET(lower_threshold), .min = 0, .max = 1000000000,          \
-                        .default_value = "0",                                                                \
-                        .help = "lower connection threshold; 0 is three quarters of the upper one"           \
-        }
+                {section,                                                                                    \
+                 "connections-again",                                                                        \
+                 &value_type_int,                                                                            \
+                 .offset = REAL_SERVER_OFFSET(lower_threshold),                                              \
+                 .min = 0,                                                                                   \
+                 .max = 1000000000,                                                                          \
+                 .default_value = "0",                                                                       \
+                 .help = "lower connection threshold; 0 is three quarters of the upper one"}
 #define HOOK_SETTING(section, word, at, text)                                                                \
-        {                                                                                                    \
-                section, word, &value_type_command, .offset = (at), .default_value = "",                     \
-                                                    .original_default = "", .help = (text)                   \
-        }
+        {section,                                                                                            \
+         word,                                                                                               \
+         &value_type_command,                                                                                \
+         .offset = (at),                                                                                     \
+         .default_value = "",                                                                                \
+         .original_default = "",                                                                             \
+         .help = (text)}
 #define HOOK_SETTINGS(section, at, subject)                                                                  \
         HOOK_SETTING(section, "on-up", (at) + offsetof(struct config_hooks, on_up),                          \
                      "command to run when the " subject " recovers"),                                        \
@@ -67,24 +72,24 @@
 
 #define SECTION_CACHE_SIZE 64 /* Cache size; there are about forty types of section. */
 
-static const char *const schema_lease_gate_policies[] = {"try", "require", "off", NULL};
+static const char *const schema_lease_gate_policies[] = {"try", "require", "off", nullptr};
 const char *const schema_alert_events[] = {"down",    "up",       "moved",    "split",     "blocked",
                                            "failing", "flapping", "fenced",   "quorum",    "acknowledged",
-                                           "unknown", "problem",  "resolved", "incidents", NULL};
-static const char *const schema_mail_tls_modes[] = {"try", "require", "off", NULL};
+                                           "unknown", "problem",  "resolved", "incidents", nullptr};
+static const char *const schema_mail_tls_modes[] = {"try", "require", "off", nullptr};
 static const char *const webhook_styles[] = {"haven",   "slack",       "mattermost", "teams",
-                                             "discord", "google-chat", NULL};
-static const char *const schema_fence_actions[] = {"reboot", "off", NULL};
-static const char *const schema_scheduler_flags[] = {"fallback", "port", "flag-3", NULL};
-static const char *const forward_methods[] = {"masq", "direct", "tunnel", NULL};
-static const char *const tunnel_types[] = {"ipip", "gue", "gre", NULL};
-static const char *const tunnel_checksums[] = {"none", "full", "remote", NULL};
-static const char *const failed_server_actions[] = {"remove", "quiesce", NULL};
-static const char *const transports[] = {"tcp", "udp", "sctp", NULL};
-static const char *const ip_versions[] = {"ipv4", "ipv6", NULL};
-static const char *const apply_choices[] = {"yes", "no", NULL};
-static const char *const node_initial_states[] = {"online", "standby", NULL};
-static const char *const profiles[] = {"default", "fast", "wan", "auto", NULL};
+                                             "discord", "google-chat", nullptr};
+static const char *const schema_fence_actions[] = {"reboot", "off", nullptr};
+static const char *const schema_scheduler_flags[] = {"fallback", "port", "flag-3", nullptr};
+static const char *const forward_methods[] = {"masq", "direct", "tunnel", nullptr};
+static const char *const tunnel_types[] = {"ipip", "gue", "gre", nullptr};
+static const char *const tunnel_checksums[] = {"none", "full", "remote", nullptr};
+static const char *const failed_server_actions[] = {"remove", "quiesce", nullptr};
+static const char *const transports[] = {"tcp", "udp", "sctp", nullptr};
+static const char *const ip_versions[] = {"ipv4", "ipv6", nullptr};
+static const char *const apply_choices[] = {"yes", "no", nullptr};
+static const char *const node_initial_states[] = {"online", "standby", nullptr};
+static const char *const profiles[] = {"default", "fast", "wan", "auto", nullptr};
 
 #define CONFIG_OFFSET(field)      offsetof(struct config, field)
 #define NODE_OFFSET(field)        offsetof(struct config_node, field)
@@ -458,7 +463,7 @@ static void fill_cache_entry(struct section_cache_entry *entry, const char *sect
         for (size_t i = 0; (setting = schema_setting_at(i)); i++) {
                 entry->has_types |=
                         strncmp(setting->section, section, length) == 0 && setting->section[length] == ' ';
-                if (schema_setting_applies_to(setting, section, kind[0] ? kind : NULL)) {
+                if (schema_setting_applies_to(setting, section, kind[0] ? kind : nullptr)) {
                         assert(n < SECTION_SETTINGS_MAX);
                         entry->row[n++] = setting;
                 }
@@ -487,7 +492,7 @@ const struct config_setting *schema_next_setting(const char *section, const char
 {
         const struct section_cache_entry *entry = get_cached_settings(section, kind ? kind : "");
 
-        return entry->row[*i] ? entry->row[(*i)++] : NULL;
+        return entry->row[*i] ? entry->row[(*i)++] : nullptr;
 }
 
 /* Returns true if the row belongs to `section` or one of its types, as opposed to a nested section. */

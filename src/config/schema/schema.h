@@ -77,15 +77,16 @@ struct config_setting {
 #define CHECK_OFFSET(field) offsetof(struct config_check, field)
 /* The rows `address` and `port` of a check type that contacts a server. */
 #define CHECK_ADDRESS_SETTING(section, text)                                                                 \
-        {                                                                                                    \
-                section, "address", &value_type_host, .required = true, .defaults_to_host = true,            \
-                                                      .offset = CHECK_OFFSET(ip), .help = (text)             \
-        }
+        {section,                                                                                            \
+         "address",                                                                                          \
+         &value_type_host,                                                                                   \
+         .required = true,                                                                                   \
+         .defaults_to_host = true,                                                                           \
+         .offset = CHECK_OFFSET(ip),                                                                         \
+         .help = (text)}
 #define CHECK_PORT_SETTING(section, number, text)                                                            \
-        {                                                                                                    \
-                section, "port", &value_type_port, .offset = CHECK_OFFSET(port), .default_value = (number),  \
-                                                   .help = (text)                                            \
-        }
+        {section,       "port", &value_type_port, .offset = CHECK_OFFSET(port), .default_value = (number),   \
+         .help = (text)}
 
 /* Returns the i-th setting of the whole schema, in printing order, or NULL past the end. */
 const struct config_setting *schema_setting_at(size_t i);

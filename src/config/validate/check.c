@@ -42,7 +42,7 @@ static void reject_unused_tls_settings(struct config_tree *t, const struct confi
                            : l->name        ? "server-name"
                            : l->certificate ? "certificate"
                            : l->key         ? "key"
-                                            : NULL;
+                                            : nullptr;
 
         if (l->tls == LOGIN_TLS_NONE && word)
                 config_error(t, check->place, "check %s: the '%s' setting requires TLS; add tls = %s",
@@ -188,7 +188,7 @@ static void validate_socket(struct config_tree *t, const struct config_check *ch
         const char *word = check->ip.family || check->host ? "address"
                            : check->port                   ? "port"
                            : check->source.family          ? "source"
-                                                           : NULL;
+                                                           : nullptr;
 
         if (word)
                 config_error(t, check->place,

@@ -21,7 +21,7 @@
 
 static bool group_has_node(const struct cluster_group *g, uint8_t node)
 {
-        return memchr(g->node, node, g->node_count) != NULL;
+        return memchr(g->node, node, g->node_count) != nullptr;
 }
 
 /* Validation of the groups' `load` against the nodes' `capacity`. */
@@ -224,7 +224,7 @@ static void validate_start_order_names(struct config_tree *t, const struct confi
         for (char *const *name = g->after; name && *name; name++)
                 config_validate_group_names(t, c, g,
                                             text_is_listed(*name, g->restart_with) ? "restart-with" : "after",
-                                            (char *const[]){*name, NULL});
+                                            (char *const[]){*name, nullptr});
 }
 
 /* The settings `with` and `apart`. */
@@ -376,14 +376,14 @@ static void validate_everywhere_group(struct config_tree *t, const struct config
 static const char *find_obstacle_to_keeping(const struct config_resource *r)
 {
         if (r->kind != RESOURCE_ADDRESS)
-                return r->warm ? NULL
+                return r->warm ? nullptr
                                : "it must stop before the other node starts; set 'warm = yes', or run it in a group with 'everywhere = yes'";
         if (r->address.provider.type != PROVIDER_NONE || r->address.bgp.daemon)
                 return "the network routes it to one node, so the nodes cannot pass its packets to each other";
         if (config_has_virtual_mac(r))
                 return "it has a virtual MAC address";
         return r->address.route_count || r->address.table ? "its routes cannot stay on the former node"
-                                                          : NULL;
+                                                          : nullptr;
 }
 
 static void validate_kept_connections(struct config_tree *t, const struct config *c,
@@ -405,7 +405,7 @@ static void validate_kept_connections(struct config_tree *t, const struct config
         const char *why = g->everywhere                      ? "the group runs on all of its nodes"
                           : !has_address                     ? "the group has no virtual IP"
                           : c->gate == LEASE_GATE_POLICY_OFF ? "the cluster has 'gate = off'"
-                                                             : NULL;
+                                                             : nullptr;
         if (why)
                 config_error(t, place,
                              "group %s: keep-connections cannot be used, because %s; remove the setting",
@@ -568,7 +568,7 @@ static const char *find_blocking_dependency(const struct config *c, const struct
                     (text_is_listed(*name, g->with) || text_is_listed(g->name, c->group[i].with)))
                         return *name;
         }
-        return NULL;
+        return nullptr;
 }
 
 static void validate_migratable_resource(struct config_tree *t, const struct config *c,
@@ -613,19 +613,19 @@ static void config_validate_migration(struct config_tree *t, const struct config
 static const struct config_group *find_database_group(struct config_tree *t, const struct config *c,
                                                       const struct config_group *group)
 {
-        char *names[] = {(char *)group->reads, NULL};
+        char *names[] = {(char *)group->reads, nullptr};
         int o = config_find_group(c, group->reads);
 
         config_validate_group_names(t, c, group, "reads", names);
         if (o < 0)
-                return NULL;
+                return nullptr;
         if (!config_replicated_resource(&c->group[o])) {
                 config_error(
                         t, config_setting_location(t, group, "reads"),
                         "group %s: reads = %s names a group that has no replicated database; 'reads' must "
                         "name a group that has a postgresql, mariadb or mysql resource",
                         group->name, group->reads);
-                return NULL;
+                return nullptr;
         }
         if (resource_kind_uses_drbd(config_replicated_resource(&c->group[o])->kind)) {
                 config_error(t, config_setting_location(t, group, "reads"),
@@ -634,7 +634,7 @@ static const struct config_group *find_database_group(struct config_tree *t, con
                              group->name, group->reads,
                              config_resource_type_name(config_replicated_resource(&c->group[o])->kind),
                              config_replicated_resource(&c->group[o])->name);
-                return NULL;
+                return nullptr;
         }
         return &c->group[o];
 }

@@ -57,7 +57,7 @@ static bool has_key(const char *entry, const char *keys)
  * last match, because a fence agent also uses the last one. Returns NULL if there is no match. */
 static const char *find_option_value(char **entries, const char *keys)
 {
-        const char *value = NULL;
+        const char *value = nullptr;
 
         for (char **e = entries; e && *e; e++)
                 if (strchr(*e, '=') && has_key(*e, keys))

@@ -20,7 +20,7 @@ const char *config_host_address_error(const struct ip *ip)
                         return "is a broadcast or reserved address; use the address of a host";
                 if (b[0] >= 224)
                         return "is a multicast address; use the address of a host";
-                return NULL;
+                return nullptr;
         }
         if (memcmp(b, zero, 10) == 0 && b[10] == 0xff && b[11] == 0xff)
                 return "is an IPv4-mapped IPv6 address; write it as an IPv4 address";
@@ -29,7 +29,7 @@ const char *config_host_address_error(const struct ip *ip)
         if (ip_is_link_local(ip))
                 return "is link-local and therefore ambiguous without an interface name; use a global or "
                        "unique local address";
-        return NULL;
+        return nullptr;
 }
 
 /* Addresses. A node has three address lists: `address`, `multicast` and `broadcast`. In each list, the i-th
@@ -67,7 +67,7 @@ static void validate_node_addresses(struct config_tree *t, const struct config *
 
         for (size_t i = 0; i < ours.count; i++) {
                 const char *why =
-                        is_allowed_link_local(&ours, i) ? NULL : config_host_address_error(&ours.ip[i]);
+                        is_allowed_link_local(&ours, i) ? nullptr : config_host_address_error(&ours.ip[i]);
                 ip_format(&ours.ip[i], text);
                 if (why)
                         config_error(t, n->place, "node %s: %s %s %s", n->name, ours.setting, text, why);
@@ -143,14 +143,14 @@ static const char *multicast_group_error(const struct ip *ip)
         if (ip->family == AF_INET6 && (b[1] & 0x0f) < 2)
                 return "has a scope that does not reach other hosts; use an address in ff12::/16, such as "
                        "ff12::694";
-        return NULL;
+        return nullptr;
 }
 
 static void validate_multicast_groups(struct config_tree *t, const struct config *c)
 {
         const struct ip *g = c->multicast_group;
         const struct config_entry *cluster = config_entry_find(t->root, "cluster");
-        const struct config_entry *word = cluster ? config_entry_find(cluster, "multicast-group") : NULL;
+        const struct config_entry *word = cluster ? config_entry_find(cluster, "multicast-group") : nullptr;
         char text[IP_TEXT_SIZE];
 
         if (!word)
@@ -179,7 +179,7 @@ static const struct config_serial *find_serial_peer(const struct config *c, size
         for (size_t k = 0; k < other->serial_count; k++)
                 if (other->serial[k].peer == (int)node && before-- == 0)
                         return &other->serial[k];
-        return NULL;
+        return nullptr;
 }
 
 /* Requires that two heartbeats fit into the failure timeout. Otherwise a single lost heartbeat would count as

@@ -19,7 +19,7 @@ static struct config_location setting_location(const struct config_tree *t, cons
                                                const char *word)
 {
         const struct config_entry *e = config_entry_find(t->root, section);
-        const struct config_entry *w = e ? config_entry_find(e, word) : NULL;
+        const struct config_entry *w = e ? config_entry_find(e, word) : nullptr;
 
         return w ? w->place : e ? e->place : (struct config_location){0};
 }
@@ -133,7 +133,7 @@ static const char *conflict_reason(const struct config_group *g, const struct co
                 return "the two resources would share a cgroup, so stopping one would kill the other; rename "
                        "one of them";
         if (r->kind != o->kind || !resource_type_of(r)->conflict)
-                return NULL;
+                return nullptr;
         return resource_type_of(r)->conflict(r, o, share_node);
 }
 
@@ -462,17 +462,17 @@ static void validate_web(struct config_tree *t, const struct config *c)
 /* Returns why safety depends on the resource, or NULL. */
 static const char *find_safety_role(const struct config_resource *r)
 {
-        const char *suffix = r->kind == RESOURCE_SERVICE ? strrchr(r->service.unit, '.') : NULL;
+        const char *suffix = r->kind == RESOURCE_SERVICE ? strrchr(r->service.unit, '.') : nullptr;
 
         if (suffix && strcmp(suffix, ".mount") == 0)
                 return "it mounts a file system";
         if (r->kind != RESOURCE_OCF)
-                return NULL;
+                return nullptr;
         if (r->ocf.promotable)
                 return "it replicates data (promotable = yes)";
         if (r->ocf.live_migration)
                 return "it is migrated live";
-        return config_ocf_protects_data(r->ocf.agent) ? "its agent manages or protects data" : NULL;
+        return config_ocf_protects_data(r->ocf.agent) ? "its agent manages or protects data" : nullptr;
 }
 
 static void validate_independent_resource(struct config_tree *t, const struct config_group *g,
@@ -519,7 +519,7 @@ static bool is_docker_daemon(const struct config_resource *r)
 static void validate_runs_in(struct config_tree *t, const struct config *c, const struct config_group *g,
                              const struct config_resource *r)
 {
-        const struct config_resource *docker = NULL;
+        const struct config_resource *docker = nullptr;
         size_t hosts = 0;
 
         for (const struct config_resource *earlier = g->resource; earlier < r; earlier++) {

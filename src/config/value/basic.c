@@ -47,7 +47,7 @@ int config_list_add(char ***list, const char *text, size_t maximum, char *why, s
                 return value_reject_excess(why, size, maximum);
         *list = config_xreallocarray(*list, n + 2, sizeof(char *));
         (*list)[n] = config_xstrdup(text);
-        (*list)[n + 1] = NULL;
+        (*list)[n + 1] = nullptr;
         return 0;
 }
 
@@ -83,7 +83,7 @@ void config_list_format(const struct config_setting *setting, const struct setti
 void config_list_free(const struct config_setting *setting, const struct setting_target *of)
 {
         argv_free(*SETTING_FIELD(char **, setting, of));
-        *SETTING_FIELD(char **, setting, of) = NULL;
+        *SETTING_FIELD(char **, setting, of) = nullptr;
 }
 
 /* --- The basic types --- */
@@ -147,11 +147,11 @@ void config_print_quoted(const char *text, FILE *to)
 char *config_format_setting(const struct config_setting *setting, const struct setting_target *from)
 {
         struct value_strings texts = {0};
-        char *result = NULL;
+        char *result = nullptr;
         size_t size;
 
         if (!setting->type->format)
-                return NULL;
+                return nullptr;
         setting->type->format(setting, from, &texts);
         if (!setting->is_list && texts.count == 1 &&
             needs_no_quotes(texts.text[0])) { /* Fast path for nearly all values. */
@@ -429,7 +429,7 @@ static const char *fstab_tag_to_directory(const char *text, size_t *ret_skip)
                         *ret_skip = strlen(tag[i][0]);
                         return tag[i][1];
                 }
-        return NULL;
+        return nullptr;
 }
 
 static int parse_path(const struct config_setting *setting, const struct setting_target *to, const char *text,
@@ -574,7 +574,7 @@ void value_format_command(const struct config_setting *setting, const struct set
                           struct value_strings *to)
 {
         char **argv = *SETTING_FIELD(char **, setting, from);
-        auto_free char *text = argv ? argv_join(argv) : NULL;
+        auto_free char *text = argv ? argv_join(argv) : nullptr;
 
         if (text)
                 value_strings_add(to, "%s", text);

@@ -26,7 +26,7 @@ static int parse_string(const struct config_setting *setting, const struct setti
         if (strlen(text) >= (size_t)setting->max)
                 return value_reject(why, size, "is longer than %lld characters", (long long)setting->max - 1);
         free(*field);
-        *field = text[0] == '\0' ? NULL : config_xstrdup(text);
+        *field = text[0] == '\0' ? nullptr : config_xstrdup(text);
         return 0;
 }
 
@@ -44,7 +44,7 @@ static void free_string(const struct config_setting *setting, const struct setti
         char **field = SETTING_FIELD(char *, setting, of);
 
         free(*field);
-        *field = NULL;
+        *field = nullptr;
 }
 
 const struct value_type value_type_string = {"a string", parse_string, value_format_string, free_string};
@@ -81,7 +81,7 @@ static int parse_url(const struct config_setting *setting, const struct setting_
         return is_valid_url(text, why, size) ? value_type_text.parse(setting, to, text, why, size) : -EINVAL;
 }
 
-const struct value_type value_type_url = {"a URL", parse_url, value_format_text, NULL};
+const struct value_type value_type_url = {"a URL", parse_url, value_format_text, nullptr};
 
 static int parse_allocated_url(const struct config_setting *setting, const struct setting_target *to,
                                const char *text, char *why, size_t size)
@@ -193,7 +193,7 @@ static void format_status_ranges(const struct config_setting *setting, const str
 }
 
 const struct value_type value_type_status_ranges = {"status codes", parse_status_range, format_status_ranges,
-                                                    NULL};
+                                                    nullptr};
 
 /* Lists of strings, which are NULL-terminated, or NULL if empty. */
 
@@ -269,7 +269,7 @@ static int parse_host(const struct config_setting *setting, const struct setting
         }
         if (value_type_ip.parse(setting, to, text, why, size) == 0) {
                 free(c->host);
-                c->host = NULL;
+                c->host = nullptr;
                 return 0;
         }
         if (!strchr(text, '/'))
@@ -295,7 +295,7 @@ static void free_host(const struct config_setting *setting, const struct setting
         struct config_check *c = of->object;
 
         free(c->host);
-        c->host = NULL;
+        c->host = nullptr;
 }
 
 const struct value_type value_type_host = {"an IP address", parse_host, format_host, free_host};
@@ -398,10 +398,10 @@ int value_parse_bytes(const struct config_setting *setting, const struct setting
                       char *why, size_t size)
 {
         const char *end = text + strspn(text, "0123456789"),
-                   *unit = *end ? strchr(byte_units, toupper(*end)) : NULL;
+                   *unit = *end ? strchr(byte_units, toupper(*end)) : nullptr;
         int shift = unit ? 10 * (int)(unit - byte_units + 1) : 0;
         size_t digits = (size_t)(end - text);
-        int64_t n = digits > 0 && digits <= 15 ? strtoll(text, NULL, 10) : -1;
+        int64_t n = digits > 0 && digits <= 15 ? strtoll(text, nullptr, 10) : -1;
 
         if (n < 0 || (*end && (!unit || end[1])) || n > BYTES_MAX >> shift)
                 return value_reject(why, size,

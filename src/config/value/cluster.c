@@ -194,7 +194,7 @@ const struct value_type value_type_fence_agent = {"a fence agent", parse_fence_a
 static int64_t lookup_uid(const char *name)
 {
         auto_fclose FILE *file = file_open_stream("/etc/passwd");
-        const struct passwd *p = NULL;
+        const struct passwd *p = nullptr;
 
         while (file && (p = fgetpwent(file)) && strcmp(p->pw_name, name) != 0)
                 continue;
@@ -204,7 +204,7 @@ static int64_t lookup_uid(const char *name)
 static int64_t lookup_gid(const char *name)
 {
         auto_fclose FILE *file = file_open_stream("/etc/group");
-        const struct group *g = NULL;
+        const struct group *g = nullptr;
 
         while (file && (g = fgetgrent(file)) && strcmp(g->gr_name, name) != 0)
                 continue;

@@ -89,5 +89,5 @@ const char *json_syntax_find_error(const char *text)
         if (!skip_value(&text, 0))
                 return text;
         skip_all(&text, BLANKS);
-        return *text ? text : NULL;
+        return *text ? text : nullptr;
 }

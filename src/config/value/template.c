@@ -115,7 +115,7 @@ static bool is_single_json_value(const char *type)
 int config_find_template_error(const struct config_alert *a)
 {
         const char *values[TEMPLATE_VALUE_COUNT];
-        auto_free char *text = NULL;
+        auto_free char *text = nullptr;
         size_t size;
         int line = 1;
 

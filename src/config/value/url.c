@@ -83,7 +83,7 @@ static const char *find_url_port(const char *host, size_t n)
         const char *from = bracket ? bracket : host;
         const char *colon = memrchr(from, ':', n - (size_t)(from - host));
 
-        return colon ? colon + 1 : NULL;
+        return colon ? colon + 1 : nullptr;
 }
 
 static bool is_valid_port(const char *text, size_t n)

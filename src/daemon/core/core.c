@@ -33,13 +33,13 @@ static struct config *load_last_config(const struct daemon_options *o, bool *ret
         char path[PATH_SIZE];
 
         if (o->shared_state_version || access(o->config, F_OK) == -1)
-                return NULL;
+                return nullptr;
         if ((path_join(o->run_dir, PATH_RUNNING_CONFIG, path) < 0 || access(path, F_OK) == -1) &&
             (path_join(o->state_dir, PATH_LAST_CONFIG, path) < 0 || access(path, F_OK) == -1))
-                return NULL;
-        struct config *last = config_load_lenient(path, config_error_to_stderr, NULL, ret_good);
+                return nullptr;
+        struct config *last = config_load_lenient(path, config_error_to_stderr, nullptr, ret_good);
         if (!last)
-                return NULL;
+                return nullptr;
         fprintf(stderr, "%s is invalid; starting with the last configuration that was in effect, %s\n",
                 o->config, path);
         text_copy(last->path, sizeof(last->path), o->config);
@@ -50,11 +50,11 @@ static int read_config(struct core *core)
 {
         bool good;
 
-        core->config = config_load_lenient(core->options.config, config_error_to_stderr, NULL, &good);
+        core->config = config_load_lenient(core->options.config, config_error_to_stderr, nullptr, &good);
         if (core->config && path_database_state_dir(core->options.state_dir, core->data_dir) == 0 &&
             !config_keeps_used_volumes(core->config, core->data_dir, stderr)) {
                 config_free(core->config);
-                core->config = NULL;
+                core->config = nullptr;
         }
         if (!core->config)
                 core->config = load_last_config(&core->options, &good);
@@ -203,7 +203,7 @@ static void on_sigusr2(uv_signal_t *signal, int number)
 
 static void on_sighup(uv_signal_t *signal, int number)
 {
-        core_reload(signal->data, SPAN_ZERO, NULL);
+        core_reload(signal->data, SPAN_ZERO, nullptr);
 }
 
 /* Leaves the cluster when the supervisor has exited. If this process then died too, nothing would release the
@@ -290,7 +290,7 @@ static bool awaits_repair(void *user, const char *group, const char *resource)
         const struct core *core = user;
         const struct assignment *a =
                 core->cluster ? document_find_group_const(cluster_document(core->cluster), text_hash(group))
-                              : NULL;
+                              : nullptr;
 
         return a && a->repair == text_hash(resource);
 }
@@ -365,7 +365,7 @@ static int find_other_possible_owner(void *user, const char *group, struct engin
 {
         const struct core *core = user;
         int g = config_find_group(core->config, group);
-        const struct assignment *a = g < 0 ? NULL : core_assignment(core, g);
+        const struct assignment *a = g < 0 ? nullptr : core_assignment(core, g);
 
         for (uint8_t i = 0; a && i < a->unconfirmed_count; i++)
                 if (a->unconfirmed[i].node != core->self)
@@ -444,7 +444,7 @@ static int open_modules(struct core *core)
         if (!error)
                 error = engine_new(&setup, &core->engine);
         if (!error)
-                core_apply_drains(core, NULL);
+                core_apply_drains(core, nullptr);
         if (!error)
                 error = core_problems_open(core);
         core_status_file_open(core);
@@ -491,7 +491,7 @@ static int run_daemon(struct core *core)
         if (!error && core->inherited.shared->core == 1)
                 core_remove_leftover_vips(core);
         if (!error) {
-                core_lease_gate_configure(core, NULL);
+                core_lease_gate_configure(core, nullptr);
                 error = open_modules(core);
         }
         if (error) {
@@ -504,7 +504,7 @@ static int run_daemon(struct core *core)
         core_log_config_fallback(core);
         core_saved_config_write(core);
         core_confirm_resume_waiting(core);
-        core_health_open(core, NULL);
+        core_health_open(core, nullptr);
         core_admin_open(core);
         if (core_control_socket_open(core) < 0)
                 return HAVEND_EXIT_FAILURE;
@@ -534,9 +534,9 @@ static void finish_closing_handles(uv_loop_t *loop)
         sigset_t signals;
 
         sigfillset(&signals);
-        sigprocmask(SIG_BLOCK, &signals, NULL); /* uv_signal_stop() restores the default action. */
+        sigprocmask(SIG_BLOCK, &signals, nullptr); /* uv_signal_stop() restores the default action. */
         for (int i = 0; i < 3; i++) {
-                uv_walk(loop, stop_handle, NULL);
+                uv_walk(loop, stop_handle, nullptr);
                 uv_run(loop, UV_RUN_NOWAIT);
         }
 }

@@ -612,7 +612,8 @@ bool core_client_may_use_locks(const struct core *core, const struct peer_creden
 /* Answers the control socket request `foresee`, which simulates where the groups would run after a failure or
  * a command. Returns 0 with a JSON array in *ret_cases, which the caller owns, or a negative errno with a
  * message in `text`. */
-[[nodiscard]] int core_simulate(void *user, const struct request *r, char *text, size_t size, json_t **ret_cases);
+[[nodiscard]] int core_simulate(void *user, const struct request *r, char *text, size_t size,
+                                json_t **ret_cases);
 /* Describes which running groups would stop if up to `failures` nodes failed, for example "if alpha fails,
  * web stops". At most two failures are simulated. Stores "" if no group would stop. */
 void core_describe_groups_at_risk(const struct core *core, int failures, char *text, size_t size);

@@ -101,7 +101,7 @@ static double read_pressure_avg10(const char *resource)
 
         (void)file_read_text(PATH_FORMAT("/proc/pressure/%s", resource), text, sizeof(text));
         const char *avg10 = strstr(text, "avg10=");
-        return avg10 ? strtod(avg10 + strlen("avg10="), NULL) : 0;
+        return avg10 ? strtod(avg10 + strlen("avg10="), nullptr) : 0;
 }
 
 /* Stores a string such as " (resource pressure on this node: cpu 23%, io 14% of the last 10 s)". Stores "" if

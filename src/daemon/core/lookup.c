@@ -56,7 +56,7 @@ int core_group_index(const struct config *config, uint32_t id)
 
 bool core_group_has_node(const struct config_group *g, int node)
 {
-        return memchr(g->node, node, g->node_count) != NULL;
+        return memchr(g->node, node, g->node_count) != nullptr;
 }
 
 const struct assignment *core_assignment(const struct core *core, int group)
@@ -72,7 +72,7 @@ const struct cluster_ownership *core_ownership(const struct core *core, uint32_t
         for (uint8_t i = 0; i < p->ownership_count; i++)
                 if (p->ownership[i].group == id)
                         return &p->ownership[i];
-        return NULL;
+        return nullptr;
 }
 
 enum group_state core_group_state_on(const struct core *core, int group, int node, instant now)

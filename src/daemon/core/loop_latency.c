@@ -52,7 +52,7 @@ static void on_loop_prepare(uv_prepare_t *turn)
                 h->next_warning = instant_add(at, WARNING_INTERVAL);
                 log_slow_iteration(core, took, work, quarter);
         }
-        h->cause = NULL;
+        h->cause = nullptr;
         log_flush();
 }
 

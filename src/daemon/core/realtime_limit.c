@@ -29,13 +29,14 @@ static void *enforce_limit(void *unused)
 {
         for (;;) {
                 int64_t period_end = clock_now_ns(CLOCK_MONOTONIC) + PERIOD_NS;
-                if (clock_nanosleep(loop_cpu_clock, 0, &(struct timespec){.tv_nsec = BUDGET_NS}, NULL) != 0)
-                        return NULL;
+                if (clock_nanosleep(loop_cpu_clock, 0, &(struct timespec){.tv_nsec = BUDGET_NS}, nullptr) !=
+                    0)
+                        return nullptr;
                 int64_t left = period_end - clock_now_ns(CLOCK_MONOTONIC);
                 if (left <= 0)
                         continue;
                 set_loop_policy(SCHED_OTHER, 0);
-                nanosleep(&(struct timespec){.tv_nsec = left}, NULL);
+                nanosleep(&(struct timespec){.tv_nsec = left}, nullptr);
                 set_loop_policy(SCHED_RR, PRIORITY_CORE);
         }
 }
@@ -55,7 +56,7 @@ void core_realtime_limit_start(void)
         pthread_attr_setschedparam(&attributes, &(struct sched_param){.sched_priority = PRIORITY_SUPERVISOR});
         sigfillset(&all);
         pthread_sigmask(SIG_SETMASK, &all, &before); /* No signal may interrupt the thread's sleep. */
-        (void)pthread_create(&thread, &attributes, enforce_limit, NULL);
-        pthread_sigmask(SIG_SETMASK, &before, NULL);
+        (void)pthread_create(&thread, &attributes, enforce_limit, nullptr);
+        pthread_sigmask(SIG_SETMASK, &before, nullptr);
         pthread_attr_destroy(&attributes);
 }

@@ -18,7 +18,7 @@ void core_saved_pauses_load(struct core *core)
         struct interruption pause;
 
         (void)file_read_text(CORE_RUN_PATH(core, PATH_PAUSES), text, sizeof(text));
-        for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest))
+        for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(nullptr, "\n", &rest))
                 if (sscanf(line, "%" SCNd64 " %" SCNd64, &pause.end.us, &pause.length.us) == 2 &&
                     pause.length.us > 0 && pause.length.us <= pause.end.us &&
                     instant_reached(instant_now(), pause.end))

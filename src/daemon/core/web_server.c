@@ -153,7 +153,7 @@ static void build_arguments(const struct core *core, struct web_arguments *w)
 /* Returns the arguments as one string, which the caller frees. */
 static char *join_arguments(const struct web_arguments *w)
 {
-        char *text = NULL;
+        char *text = nullptr;
         size_t size;
         FILE *to = memory_stream_open(&text, &size);
 
@@ -165,7 +165,7 @@ static char *join_arguments(const struct web_arguments *w)
 
 static int spawn_web_server(struct core *core, struct web_process *w)
 {
-        static char *environment[] = {NULL};
+        static char *environment[] = {nullptr};
         struct web_arguments words = {0};
         char program[PATH_SIZE];
         int error = path_find_program("haven-web", program);
@@ -230,7 +230,7 @@ static struct web_process *web_new(uv_loop_t *loop)
         if (w && supervised_init(&w->helper, &helper) == 0)
                 return w;
         free(w);
-        return NULL;
+        return nullptr;
 }
 
 void core_web_update(struct core *core)

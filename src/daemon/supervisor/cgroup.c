@@ -60,7 +60,7 @@ static const char *relative_to_mount_root(const char *root, const char *own)
         size_t n = strcmp(root, "/") == 0 ? 0 : strlen(root);
 
         if (strncmp(own, root, n) != 0 || (own[n] != '/' && own[n] != '\0'))
-                return NULL;
+                return nullptr;
         return strcmp(own + n, "/") == 0 ? "" : own + n;
 }
 
@@ -82,7 +82,7 @@ int cgroup_path_find(const char *mountinfo, const char *own, char *path, size_t 
 
 static int get_process_cgroup_path(pid_t pid, char *path, size_t size)
 {
-        auto_free char *mountinfo = NULL;
+        auto_free char *mountinfo = nullptr;
         struct proc_cgroups cgroups;
         ssize_t n = file_read_all("/proc/self/mountinfo", MOUNTINFO_BYTES_MAX, &mountinfo);
         int error = n < 0 ? (int)n : proc_read_cgroups(pid ? pid : PROC_SELF, &cgroups);
@@ -103,8 +103,8 @@ bool cgroup_is_database_process(const char *path, pid_t pid)
  * 0. */
 static int for_each_directory(const char *path, int (*visit)(const char *dir))
 {
-        char *roots[] = {(char *)path, NULL};
-        FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+        char *roots[] = {(char *)path, nullptr};
+        FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR, nullptr);
         FTSENT *entry;
         int first_error = 0;
 
@@ -144,7 +144,7 @@ int cgroup_kill_and_remove(const char *path)
 
         for (int i = 0; i < DRAIN_ATTEMPTS_MAX && liveness_cgroup_is_populated(path); i++) {
                 cgroup_kill(path);
-                nanosleep(&pause, NULL);
+                nanosleep(&pause, nullptr);
         }
         return for_each_directory(path, visit_remove);
 }
@@ -172,15 +172,15 @@ static int move_processes(const char *from, const char *to)
                 if (empty || (error && error != -ESRCH))
                         return error;
                 if (i > 0)
-                        nanosleep(&pause, NULL);
+                        nanosleep(&pause, nullptr);
         }
         return -EBUSY;
 }
 
 static int move_cgroup_tree(const char *from, const char *to)
 {
-        char *roots[] = {(char *)from, NULL}, target[PATH_SIZE];
-        FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+        char *roots[] = {(char *)from, nullptr}, target[PATH_SIZE];
+        FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR, nullptr);
         FTSENT *entry;
         int error = 0;
 

@@ -72,13 +72,13 @@ static void restore_oom_score(const struct supervisor *s)
         pass_fd_to_child(control, ENV_CONTROL_FD);
         pass_fd_to_child(s->lease_timer, ENV_LEASE_FD);
         /* No environment variable is needed; haven-core finds this descriptor number in shared memory. */
-        pass_fd_to_child(s->wake_fd, NULL);
+        pass_fd_to_child(s->wake_fd, nullptr);
         setenv(ENV_HAVEND_PATH, s->program, 1);
         /* Only the supervisor may send notifications to systemd, because the unit has NotifyAccess=main. */
         unsetenv("NOTIFY_SOCKET");
         options_to_argv(&s->options, s->core_program, argv);
         sigemptyset(&none);
-        sigprocmask(SIG_SETMASK, &none, NULL);
+        sigprocmask(SIG_SETMASK, &none, nullptr);
         if (s->use_fallback)
                 fexecve(s->fallback_core_fd, argv, environ);
         execv(s->core_program, argv);

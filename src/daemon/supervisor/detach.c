@@ -104,7 +104,7 @@ static void remove_detach_record(const struct supervisor *s)
                 "--property=Delegate=yes",
                 "--property=After=network.target local-fs.target remote-fs-pre.target blk-availability.service resource-agents-deps.target",
                 program,
-                NULL};
+                nullptr};
         bool is_unit = getenv("INVOCATION_ID") && systemd_is_running();
         char **command = is_unit ? argv : argv + ARRAY_SIZE(argv) - 2;
 
@@ -217,7 +217,7 @@ static int adopt_shared_state(struct supervisor *s, const struct detach_record *
                 return error;
         shared_state_unmap(s->shared);
         close(s->shared_fd);
-        s->shared = NULL;
+        s->shared = nullptr;
         return -ESTALE;
 }
 

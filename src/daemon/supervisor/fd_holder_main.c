@@ -18,7 +18,7 @@ int main(int argc, char **argv)
         int number;
 
         sigfillset(&all);
-        sigprocmask(SIG_SETMASK, &all, NULL);
+        sigprocmask(SIG_SETMASK, &all, nullptr);
         if (argc > 1 || fcntl(HOLDER_SHARED_STATE_FD, F_GET_SEALS) == -1 ||
             fcntl(HOLDER_LIVENESS_FD, F_GETPIPE_SZ) == -1 || chdir("/") == -1 ||
             write(HOLDER_READY_FD, "", 1) != 1) {

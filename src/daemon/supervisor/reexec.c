@@ -130,7 +130,7 @@ int supervisor_reexec_dry_run(struct supervisor *s)
 
 bool supervisor_was_reexecuted(void)
 {
-        return getenv(ENV_REEXEC_STATE) != NULL;
+        return getenv(ENV_REEXEC_STATE) != nullptr;
 }
 
 static bool parse_state_pair(struct supervisor *s, char *word)
@@ -173,10 +173,10 @@ static void exec_previous_supervisor(struct supervisor *s, const char *words)
 
 static int restore_state(struct supervisor *s, char *words)
 {
-        char *rest = NULL;
+        char *rest = nullptr;
 
         s->lock = s->state_lock = s->wake_fd = s->liveness_read = s->liveness_write = s->shared_fd = -1;
-        for (char *word = strtok_r(words, " ", &rest); word; word = strtok_r(NULL, " ", &rest))
+        for (char *word = strtok_r(words, " ", &rest); word; word = strtok_r(nullptr, " ", &rest))
                 if (!parse_state_pair(s, word))
                         return -EINVAL;
         if (s->core <= 0 || s->lock < 0 || s->wake_fd < 0 || s->liveness_read < 0 || s->liveness_write < 0 ||
@@ -196,7 +196,7 @@ static int restore_state(struct supervisor *s, char *words)
 void supervisor_resume_after_reexec(struct supervisor *s)
 {
         char words[REEXEC_STATE_SIZE], parsed[REEXEC_STATE_SIZE], oom[sizeof(s->oom_adjust)];
-        bool failed = getenv(ENV_REEXEC_FAILED) != NULL;
+        bool failed = getenv(ENV_REEXEC_FAILED) != nullptr;
 
         text_copy(words, sizeof(words), getenv(ENV_REEXEC_STATE));
         memcpy(parsed, words, sizeof(parsed));

@@ -31,12 +31,12 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define TICK_MS           100
-#define TICKS_PER_SECOND  10
-#define SLEEP_MAX_MS      2000
-#define SUSPENSION_TICKS  3
-#define RESUMPTION_TICKS  20
-#define END_DELAY_MIN_S   5 /* haven-core stops a group in order, and so gets a chance even without freezing. */
+#define TICK_MS          100
+#define TICKS_PER_SECOND 10
+#define SLEEP_MAX_MS     2000
+#define SUSPENSION_TICKS 3
+#define RESUMPTION_TICKS 20
+#define END_DELAY_MIN_S 5 /* haven-core stops a group in order, and so gets a chance even without freezing. */
 #define SYSTEMCTL_TIMEOUT span_s(5)
 
 struct program {
@@ -99,7 +99,7 @@ static void forget_program(const struct sentinel *s, const struct program *p)
 static bool stop_unit(const char *unit)
 {
         return systemd_run((struct systemd_options){.limit = SYSTEMCTL_TIMEOUT},
-                           SYSTEMD_WORDS("stop", "--no-block", "--", unit), NULL);
+                           SYSTEMD_WORDS("stop", "--no-block", "--", unit), nullptr);
 }
 
 static void silence_program(const struct sentinel *s, const struct program *p)
@@ -151,7 +151,7 @@ static instant read_deadline(struct status_file *file)
 static void finish_resumption(struct sentinel *s)
 {
         for (on_hang_over(s); s->resumption_ticks > 0; on_hang_over(s)) {
-                (void)poll(NULL, 0, TICK_MS);
+                (void)poll(nullptr, 0, TICK_MS);
                 (void)read_deadline(&s->status);
         }
 }
@@ -180,7 +180,7 @@ int main(int argc, char **argv)
         text_format(s.prefix, sizeof(s.prefix), SENTINEL_FILE_PREFIX, supervisor);
         sigemptyset(&signals);
         sigaddset(&signals, SIGTERM);
-        sigprocmask(SIG_BLOCK, &signals, NULL);
+        sigprocmask(SIG_BLOCK, &signals, nullptr);
         struct pollfd ends[] = {{.fd = signalfd(-1, &signals, SFD_CLOEXEC), .events = POLLIN},
                                 {.fd = (int)syscall(SYS_pidfd_open, supervisor, 0), .events = POLLIN}};
         while (poll(ends, ARRAY_SIZE(ends), sleep_ms) <= 0 && kill(supervisor, 0) == 0) {

@@ -182,7 +182,7 @@ void supervisor_acquire_protections(struct supervisor *s)
 static uint64_t recreate_boot_count(const char *state_dir)
 {
         char path[PATH_SIZE], backup[PATH_SIZE + 8];
-        uint64_t boot = (uint64_t)time(NULL) + BOOT_COUNT_MARGIN_S;
+        uint64_t boot = (uint64_t)time(nullptr) + BOOT_COUNT_MARGIN_S;
 
         mkdir(state_dir, 0700);
         if (path_join(state_dir, PATH_CLUSTER_STATE, path) == 0) {
@@ -217,7 +217,7 @@ int supervisor_setup_signals(struct supervisor *s)
         sigaddset(&ours, SIGINT);
         sigaddset(&ours, SIGHUP);
         sigaddset(&ours, SIGCHLD);
-        sigprocmask(SIG_BLOCK, &ours, NULL);
+        sigprocmask(SIG_BLOCK, &ours, nullptr);
         s->signals = signalfd(-1, &ours, SFD_CLOEXEC | SFD_NONBLOCK);
         s->timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
         s->lease_timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
@@ -308,7 +308,7 @@ int supervisor_setup(struct supervisor *s)
                 lock_file_release(s);
                 return status;
         }
-        bool resumed = s->shared != NULL;
+        bool resumed = s->shared != nullptr;
         if (!error && !resumed)
                 error = shared_state_create(increment_boot_count(s->options.state_dir), &s->shared,
                                             &s->shared_fd);

@@ -125,7 +125,7 @@ static void wait_for_helpers(const struct supervisor *s)
         struct signalfd_siginfo info;
         pid_t pid;
 
-        while ((pid = waitpid(-1, NULL, WNOHANG)) != -1) {
+        while ((pid = waitpid(-1, nullptr, WNOHANG)) != -1) {
                 if (pid > 0 || read(s->signals, &info, sizeof(info)) > 0)
                         continue;
                 instant now = instant_now();

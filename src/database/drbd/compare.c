@@ -19,13 +19,15 @@ static constexpr uint64_t MIB = UINT64_C(1) << 20;
 static constexpr int SECTOR_SIZE = 512;
 static constexpr uint64_t START_DELAY_MS = 10000; /* The services start first. */
 static constexpr uint64_t PASS_INTERVAL_MS = UINT64_C(7) * 24 * 3600 * 1000;
-static constexpr unsigned FAILURES_MAX = 5; /* A slice can also fail because of a resize or a disconnection. */
+static constexpr unsigned FAILURES_MAX =
+        5; /* A slice can also fail because of a resize or a disconnection. */
 static constexpr uint64_t RETRY_INTERVAL_MS = UINT64_C(3600) * 1000;
 /* Each slice costs several lines of the kernel's log. */
 static constexpr int SLICE_COUNT = 256;
 static constexpr uint64_t SLICE_SIZE_MIN = 16 * MIB;
 static constexpr uint64_t SLICE_SIZE_MAX = 256 * MIB;
-static constexpr uint64_t SLICE_TIME_MIN_MS = 200; /* A short slice can end before the command that has started it. */
+static constexpr uint64_t SLICE_TIME_MIN_MS =
+        200; /* A short slice can end before the command that has started it. */
 /* While the device is written, a pause lasts this many times as long as the slice before it. Even a service that stood still
  * during each slice would keep more than nine tenths of its speed. */
 static constexpr int BUSY_PAUSE_FACTOR = 14;
@@ -94,14 +96,14 @@ static enum data_step_result start_slice(struct data_context *d, struct drbd_eng
 {
         struct drbd_comparison *c = &drbd->comparison;
         char start[32], stop[32];
-        char *argv[] = {drbd->setup.drbdadm,  "-c", drbd->setup.config, "--", start, stop, "verify",
-                        d->settings.resource, NULL};
+        char *argv[] = {drbd->setup.drbdadm,  "-c",   drbd->setup.config, "--", start, stop, "verify",
+                        d->settings.resource, nullptr};
 
         text_format(start, sizeof(start), "--start=%" PRIu64, c->position / SECTOR_SIZE);
         text_format(stop, sizeof(stop), "--stop=%" PRIu64,
                     (c->position + current_slice_size(c)) / SECTOR_SIZE);
         c->written_bytes = drbd->state.written_bytes;
-        return data_job_start_step(d, "verify", argv, NULL);
+        return data_job_start_step(d, "verify", argv, nullptr);
 }
 
 static bool is_pausing(const struct drbd_engine *drbd)

@@ -43,7 +43,7 @@ static bool is_message_for_device(const char *message, const char *resource, uns
         if (strncmp(message, prefix, n) == 0)
                 return true;
         n = text_format(prefix, sizeof(prefix), "drbd %s", resource);
-        return strncmp(message, prefix, n) == 0 && message[n] != '\0' && strchr(":/ ", message[n]) != NULL;
+        return strncmp(message, prefix, n) == 0 && message[n] != '\0' && strchr(":/ ", message[n]) != nullptr;
 }
 
 static void read_kernel_log(struct drbd_refusal *r, const char *resource, unsigned minor)
@@ -59,10 +59,10 @@ static void read_kernel_log(struct drbd_refusal *r, const char *resource, unsign
                         return;
                 record[n] = '\0';
                 const char *message = strchr(record, ';');
-                if (message == NULL || !is_message_for_device(message + 1, resource, minor))
+                if (message == nullptr || !is_message_for_device(message + 1, resource, minor))
                         continue;
                 for (size_t k = 0; k < ARRAY_SIZE(refusal_reasons); k++)
-                        if (strstr(message, refusal_reasons[k].logged) != NULL) {
+                        if (strstr(message, refusal_reasons[k].logged) != nullptr) {
                                 r->reason = k;
                                 r->expires_at = data_now_ms() + REFUSAL_EXPIRY_MS;
                         }

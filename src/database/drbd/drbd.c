@@ -49,7 +49,7 @@ static int drbd_disk_is_blank(const char *path, bool whole)
         if (fd == -1)
                 return -errno;
         char *bytes = aligned_alloc(DIRECT_IO_ALIGNMENT, BLANK_CHECK_BYTES);
-        if (bytes == NULL)
+        if (bytes == nullptr)
                 abort();
         off_t size = lseek(fd, 0, SEEK_END);
         int blank = is_region_zeroed(fd, 0, bytes);
@@ -83,7 +83,7 @@ static int engine_init(struct data_context *d)
 {
         struct drbd_engine *drbd = calloc(1, sizeof(*drbd));
 
-        if (drbd == NULL)
+        if (drbd == nullptr)
                 abort();
         d->engine_state = drbd;
         if (!drbd_setup_init(d, &drbd->setup))
@@ -108,17 +108,17 @@ static int engine_init(struct data_context *d)
 static const struct {
         const char *word, *option;
 } action_commands[DRBD_ACTION_COUNT] = {
-        [DRBD_ACTION_UP] = {"adjust", NULL}, /* Also completes a partly configured device. */
-        [DRBD_ACTION_DOWN] = {"down", NULL},
-        [DRBD_ACTION_CONNECT] = {"connect", NULL},
+        [DRBD_ACTION_UP] = {"adjust", nullptr}, /* Also completes a partly configured device. */
+        [DRBD_ACTION_DOWN] = {"down", nullptr},
+        [DRBD_ACTION_CONNECT] = {"connect", nullptr},
         [DRBD_ACTION_DISCARD_MY_DATA] = {"connect", "--discard-my-data"},
         [DRBD_ACTION_DISCONNECT] = {"disconnect", "--force"},
-        [DRBD_ACTION_PROMOTE] = {"primary", NULL},
+        [DRBD_ACTION_PROMOTE] = {"primary", nullptr},
         [DRBD_ACTION_FORCE_PROMOTE] = {"primary", "--force"},
-        [DRBD_ACTION_DEMOTE] = {"secondary", NULL},
-        [DRBD_ACTION_RESUME_IO] = {"resume-io", NULL},
+        [DRBD_ACTION_DEMOTE] = {"secondary", nullptr},
+        [DRBD_ACTION_RESUME_IO] = {"resume-io", nullptr},
         [DRBD_ACTION_DETACH] = {"detach", "--force"},
-        [DRBD_ACTION_INVALIDATE_PEER] = {"invalidate-remote", NULL},
+        [DRBD_ACTION_INVALIDATE_PEER] = {"invalidate-remote", nullptr},
 };
 
 /* Creates the DRBD device and attaches its disk without connecting to the peer; a later `drbdadm adjust`
@@ -129,10 +129,10 @@ static enum data_step_result attach_disk(struct data_context *d, const struct dr
              *resource = d->settings.resource;
         char *steps = "\"$0\" -c \"$1\" new-resource \"$2\"; \"$0\" -c \"$1\" new-minor \"$2\"; "
                       "exec \"$0\" -c \"$1\" attach \"$2\"";
-        char *eight[] = {"/bin/sh", "-c", steps, adm, config, resource, NULL};
-        char *nine[] = {adm, "-c", config, "adjust", "--skip-net", resource, NULL};
+        char *eight[] = {"/bin/sh", "-c", steps, adm, config, resource, nullptr};
+        char *nine[] = {adm, "-c", config, "adjust", "--skip-net", resource, nullptr};
 
-        return data_job_start_step(d, "attach", drbd->setup.version >= 9 ? nine : eight, NULL);
+        return data_job_start_step(d, "attach", drbd->setup.version >= 9 ? nine : eight, nullptr);
 }
 
 static enum data_step_result start_drbdadm(struct data_context *d, const char *word, const char *option)
@@ -143,10 +143,10 @@ static enum data_step_result start_drbdadm(struct data_context *d, const char *w
                         drbd->setup.config,
                         (char *)word,
                         (char *)(option ? option : d->settings.resource),
-                        option ? d->settings.resource : NULL,
-                        NULL};
+                        option ? d->settings.resource : nullptr,
+                        nullptr};
 
-        return data_job_start_step(d, word, argv, NULL);
+        return data_job_start_step(d, word, argv, nullptr);
 }
 
 /* Returns the last line of the job's output, which states the result. */
@@ -200,7 +200,7 @@ static void check_and_save_data_generation(struct data_context *d, struct drbd_e
         bool whole = drbd->state.exists &&
                      (drbd->state.primary ||
                       (drbd_is_peer_connected(drbd) && drbd->state.disk == DRBD_DISK_UP_TO_DATE));
-        uint64_t remembered = strtoull(d->persistent.note, NULL, 16);
+        uint64_t remembered = strtoull(d->persistent.note, nullptr, 16);
 
         /* DRBD keeps the identifier at which the nodes parted in the second place. */
         if (remembered != 0 && generation[0] != remembered && generation[1] == remembered)
@@ -220,7 +220,7 @@ static void check_and_save_data_generation(struct data_context *d, struct drbd_e
 static enum data_step_result start_metadata_probe(struct data_context *d, struct drbd_engine *drbd)
 {
         drbd->probed_state = drbd->state;
-        return start_drbdadm(d, "get-gi", NULL);
+        return start_drbdadm(d, "get-gi", nullptr);
 }
 
 /* Processes the output of `get-gi`: the generation identifiers, or nothing if there is no metadata. */
@@ -281,7 +281,7 @@ static bool handle_job_result(struct data_context *d, struct drbd_engine *drbd)
         drbd->state_valid = false; /* The command may have changed the state. */
         drbd_hide_secret(d->job.output_tail, drbd->setup.secret);
         if (strcmp(name, "verify") == 0) {
-                drbd_compare_handle_job_result(d, drbd, good ? NULL : last_output_line(&d->job));
+                drbd_compare_handle_job_result(d, drbd, good ? nullptr : last_output_line(&d->job));
                 return true;
         }
         if (strcmp(name, "get-gi") == 0)
@@ -320,9 +320,9 @@ static bool handle_job_result(struct data_context *d, struct drbd_engine *drbd)
 static enum data_step_result start_create_md(struct data_context *d, struct drbd_engine *drbd)
 {
         char *argv[] = {drbd->setup.drbdadm, "-c",        drbd->setup.config,   "--",
-                        "--force",           "create-md", d->settings.resource, NULL};
+                        "--force",           "create-md", d->settings.resource, nullptr};
 
-        return data_job_start_step(d, "create-md", argv, NULL);
+        return data_job_start_step(d, "create-md", argv, nullptr);
 }
 
 /* `drbdadm invalidate` would not do, because DRBD refuses a disk whose generations the primary has forgotten. */
@@ -365,11 +365,11 @@ static enum data_step_result create_metadata(struct data_context *d, struct drbd
 static enum data_step_result create_filesystem(struct data_context *d, struct drbd_engine *drbd)
 {
         char program[DATA_PATH_SIZE];
-        char *argv[] = {program, "-q", drbd->setup.device, NULL};
+        char *argv[] = {program, "-q", drbd->setup.device, nullptr};
 
         text_format(program, sizeof(program), "/sbin/mkfs.%s", d->settings.filesystem);
         data_set_status(d, "creating an empty %s file system", d->settings.filesystem);
-        return data_job_start_step(d, "mkfs", argv, NULL);
+        return data_job_start_step(d, "mkfs", argv, nullptr);
 }
 
 static bool is_rate_limited(uint64_t *next, unsigned pause)
@@ -388,7 +388,7 @@ static enum data_step_result skip_initial_sync(struct data_context *d, struct dr
 {
         const struct drbd_state *s = &drbd->state;
         char *argv[] = {drbd->setup.drbdsetup, "new-current-uuid", drbd->setup.device, "--clear-bitmap",
-                        NULL};
+                        nullptr};
 
         if (!drbd->setup.is_volume || !drbd->never_synced || drbd->has_existing_data ||
             d->desired.begin == DATA_START_VERIFIED || !s->exists || s->primary ||
@@ -405,7 +405,7 @@ static enum data_step_result skip_initial_sync(struct data_context *d, struct dr
         }
         if (!d->promoting && !data_role_enter_epoch(d))
                 return DATA_STEP_FAILED;
-        return data_job_start_step(d, "new-current-uuid", argv, NULL);
+        return data_job_start_step(d, "new-current-uuid", argv, nullptr);
 }
 
 static enum data_step_result promote_device(struct data_context *d, struct drbd_engine *drbd,
@@ -438,12 +438,12 @@ static bool has_changed_since_probe(const struct drbd_engine *drbd)
 /* An administrator can change the options of a running device. Only DRBD 8.4 shows the protocol as part of the state. */
 static enum data_step_result enforce_safe_options(struct data_context *d, struct drbd_engine *drbd)
 {
-        char *show[] = {drbd->setup.drbdsetup, "show", d->settings.resource, NULL};
+        char *show[] = {drbd->setup.drbdsetup, "show", d->settings.resource, nullptr};
 
         if (!drbd->state.primary || drbd->state.disk != DRBD_DISK_UP_TO_DATE || !drbd_is_peer_connected(drbd))
                 return DATA_STEP_DONE;
         if (!is_rate_limited(&drbd->show_next, SHOW_INTERVAL_MS))
-                return data_job_start_step(d, "show", show, NULL);
+                return data_job_start_step(d, "show", show, nullptr);
         if (!(drbd->state.asynchronous || drbd->unsafe_options) ||
             is_rate_limited(&drbd->restore_next, RESTORE_RETRY_MS))
                 return DATA_STEP_DONE;
@@ -451,7 +451,7 @@ static enum data_step_result enforce_safe_options(struct data_context *d, struct
                 d,
                 "DRBD's protocol or fencing policy was changed outside haven, so a failover could lose writes; restoring the options");
         drbd->show_next = 0;
-        return start_drbdadm(d, "adjust", NULL);
+        return start_drbdadm(d, "adjust", nullptr);
 }
 
 static enum data_step_result handle_steady_state(struct data_context *d, struct drbd_engine *drbd)
@@ -581,7 +581,7 @@ static enum data_step_result prepare_device(struct data_context *d, enum data_go
 
         if (data_job_is_running(d))
                 return DATA_STEP_PENDING;
-        if (d->job.name != NULL) {
+        if (d->job.name != nullptr) {
                 bool good = handle_job_result(d, drbd);
                 data_job_clear(d);
                 return good || drbd->failure_count < COMMAND_ATTEMPTS_MAX ? DATA_STEP_PENDING
@@ -599,13 +599,13 @@ static enum data_step_result prepare_device(struct data_context *d, enum data_go
         if (drbd->needs_adjust && drbd->state.exists && !desired.stay_disconnected &&
             !(desired.in_sync_set && drbd->state.connection == DRBD_STANDALONE) &&
             !(desired.holds_connection && drbd->state.connection != DRBD_CONNECTED))
-                return start_drbdadm(d, "adjust", NULL);
+                return start_drbdadm(d, "adjust", nullptr);
         if ((!drbd->state.exists || drbd->never_synced) && !drbd->probed && data_now_ms() < drbd->probe_next)
                 return DATA_STEP_FAILED; /* The status text already has the reason. */
         /* DRBD expects its metadata at the end of the disk. check-resize moves it there if the disk has
          * grown. */
         if (!drbd->probed && !drbd->state.exists && !drbd->resize_checked && !drbd->setup.is_volume)
-                return start_drbdadm(d, "check-resize", NULL);
+                return start_drbdadm(d, "check-resize", nullptr);
         if (!drbd->probed && (!drbd->state.exists || drbd->state.disk >= DRBD_DISK_INCONSISTENT))
                 return start_metadata_probe(d, drbd);
         if (desired.must_reset && !drbd->state.exists && (drbd->has_metadata || drbd->setup.is_volume))

@@ -43,7 +43,7 @@ int main(int argc, char **argv)
                 int answer = send_request(argv[1], address.sun_path);
                 if (answer >= 0)
                         return answer;
-                nanosleep(&pause, NULL);
+                nanosleep(&pause, nullptr);
         }
         return EXIT_PEER_STATE_UNKNOWN;
 }

@@ -52,7 +52,7 @@ void drbd_handler_accept_requests(struct drbd_handler_socket *handler)
                 }
         }
         while (handler->listen_fd != -1 && handler->pending_count < DRBD_PENDING_REQUESTS_MAX &&
-               (fd = accept4(handler->listen_fd, NULL, NULL, SOCK_CLOEXEC)) != -1) {
+               (fd = accept4(handler->listen_fd, nullptr, nullptr, SOCK_CLOEXEC)) != -1) {
                 setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &soon, sizeof(soon));
                 read_handler_request(handler, fd);
         }

@@ -16,14 +16,14 @@
 
 static bool is_unknown_resource_error(const char *message)
 {
-        return strcasestr(message, "no such resource") != NULL ||
-               strcasestr(message, "unknown resource") != NULL;
+        return strcasestr(message, "no such resource") != nullptr ||
+               strcasestr(message, "unknown resource") != nullptr;
 }
 
 static bool query_drbdsetup(const struct drbd_setup *at, const char *resource, struct drbd_state *ret_state)
 {
         char message[DRBD_OUTPUT_SIZE];
-        char *argv[] = {(char *)at->drbdsetup, "events2", "--now", "--statistics", (char *)resource, NULL};
+        char *argv[] = {(char *)at->drbdsetup, "events2", "--now", "--statistics", (char *)resource, nullptr};
         int status = drbd_run_program(argv, message);
 
         if (status < 0 || (status > 0 && !is_unknown_resource_error(message)))

@@ -62,12 +62,12 @@ static void parse_event_line(const char *line, struct drbd_state *s)
         if (strncmp(line, "exists resource ", 16) == 0) {
                 s->exists = true;
                 s->primary = field_equals(line, "role", "Primary");
-                s->io_suspended = strstr(get_field_value(line, "suspended", text), "fencing") != NULL;
+                s->io_suspended = strstr(get_field_value(line, "suspended", text), "fencing") != nullptr;
         } else if (strncmp(line, "exists device ", 14) == 0) {
                 s->disk = parse_disk_state(get_field_value(line, "disk", text));
                 s->detaching = is_detaching(get_field_value(line, "disk", text));
-                s->io_pending = strtoul(get_field_value(line, "lower-pending", text), NULL, 10) != 0;
-                s->written_bytes = strtoull(get_field_value(line, "written", text), NULL, 10) * 1024;
+                s->io_pending = strtoul(get_field_value(line, "lower-pending", text), nullptr, 10) != 0;
+                s->written_bytes = strtoull(get_field_value(line, "written", text), nullptr, 10) * 1024;
         } else if (strncmp(line, "exists connection ", 18) == 0) {
                 get_field_value(line, "connection", text);
                 s->connection = strcmp(text, "Connected") == 0    ? DRBD_CONNECTED
@@ -77,7 +77,8 @@ static void parse_event_line(const char *line, struct drbd_state *s)
         } else if (strncmp(line, "exists peer-device ", 19) == 0) {
                 s->peer_disk = parse_disk_state(get_field_value(line, "peer-disk", text));
                 s->verifying = text_starts_with(get_field_value(line, "replication", text), "Verify");
-                s->out_of_sync_bytes = strtoull(get_field_value(line, "out-of-sync", text), NULL, 10) * 1024;
+                s->out_of_sync_bytes =
+                        strtoull(get_field_value(line, "out-of-sync", text), nullptr, 10) * 1024;
         }
 }
 
@@ -111,7 +112,7 @@ void drbd_state_parse_proc(const char *text, unsigned minor, struct drbd_state *
         unsigned number;
 
         *ret_state = (struct drbd_state){.peer_disk = DRBD_DISK_UNKNOWN};
-        for (const char *at = text; at; at = strchr(at, '\n') ? strchr(at, '\n') + 1 : NULL) {
+        for (const char *at = text; at; at = strchr(at, '\n') ? strchr(at, '\n') + 1 : nullptr) {
                 text_format(line, sizeof(line), "%.*s", (int)strcspn(at, "\n"), at);
                 const char *flags = strrchr(line, ' ');
                 if (sscanf(line, " %7u: cs:%63s ro:%63[^/]/%63s ds:%63[^/]/%63s", &number, link, role, peer,
@@ -131,10 +132,11 @@ void drbd_state_parse_proc(const char *text, unsigned minor, struct drbd_state *
                 at += strlen(line);
                 const char *missing = strstr(at, " oos:"), *pending = strstr(at, " lo:"),
                            *written = strstr(at, " dw:");
-                ret_state->written_bytes = written ? strtoull(written + strlen(" dw:"), NULL, 10) * 1024 : 0;
+                ret_state->written_bytes =
+                        written ? strtoull(written + strlen(" dw:"), nullptr, 10) * 1024 : 0;
                 ret_state->out_of_sync_bytes =
-                        missing ? strtoull(missing + strlen(" oos:"), NULL, 10) * 1024 : 0;
-                ret_state->io_pending = pending && strtoul(pending + strlen(" lo:"), NULL, 10) != 0;
+                        missing ? strtoull(missing + strlen(" oos:"), nullptr, 10) * 1024 : 0;
+                ret_state->io_pending = pending && strtoul(pending + strlen(" lo:"), nullptr, 10) != 0;
                 return;
         }
 }

@@ -22,13 +22,13 @@ static const char *find_promotion_blocker(const struct drbd_state *s,
         case DRBD_DISK_ATTACHING: return "attaching the backing disk";
         case DRBD_DISK_INCONSISTENT:
                 return desired->force_primary && s->never_synced
-                               ? NULL
+                               ? nullptr
                                : "cannot become primary: the data on this node is incomplete; make sure that the other node is online, so that DRBD can resynchronize the data";
         case DRBD_DISK_OUTDATED:
                 return desired->force_primary
-                               ? NULL
+                               ? nullptr
                                : "cannot become primary: the data on this node is outdated; the other node might have newer data, so bring that node online";
-        default: return NULL;
+        default: return nullptr;
         }
 }
 

@@ -14,8 +14,8 @@ struct output_buffer {
         bool overflowed;
 };
 
-static void __attribute__((format(printf, 2, 3)))
-append_format(struct output_buffer *s, const char *format, ...)
+static void __attribute__((format(printf, 2, 3))) append_format(struct output_buffer *s, const char *format,
+                                                                ...)
 {
         va_list args;
 
@@ -86,7 +86,7 @@ static void append_node(struct output_buffer *f, const struct data_settings *s,
                         const struct drbd_resource_file *d, uint8_t node, const char *name)
 {
         const char *address = data_node_address(&s->node[node]);
-        bool six = strchr(address, ':') != NULL;
+        bool six = strchr(address, ':') != nullptr;
 
         append_format(f, "    on \"%s\" {\n", name);
         if (d->version >= 9)
@@ -139,7 +139,7 @@ void drbd_hide_secret(char *text, const char *secret)
         for (char *at = text; *at != '\0'; at++) {
                 size_t n = 0;
 
-                while (at[n] != '\0' && memmem(secret, strlen(secret), at, n + 1) != NULL)
+                while (at[n] != '\0' && memmem(secret, strlen(secret), at, n + 1) != nullptr)
                         n++;
                 if (n >= SECRET_PART_MIN)
                         memset(at, '*', n);

@@ -40,7 +40,7 @@ static bool find_program(const struct data_settings *s, const char *name, char p
  * unavailable. */
 static unsigned detect_module_version(void)
 {
-        char message[DRBD_OUTPUT_SIZE], *modprobe[] = {"/sbin/modprobe", "drbd", NULL};
+        char message[DRBD_OUTPUT_SIZE], *modprobe[] = {"/sbin/modprobe", "drbd", nullptr};
         unsigned version = 0;
 
         if (access(DRBD_PROC_PATH, F_OK) == -1)
@@ -188,7 +188,7 @@ bool drbd_setup_init(struct data_context *d, struct drbd_setup *setup)
                              sizeof(text));
         text_copy(setup->device, sizeof(setup->device), d->settings.data);
         retain_active_device(d, setup, text);
-        setup->minor = (unsigned)strtoul(setup->device + strcspn(setup->device, "0123456789"), NULL, 10);
+        setup->minor = (unsigned)strtoul(setup->device + strcspn(setup->device, "0123456789"), nullptr, 10);
         /* haven normally identifies the data by a marker file in the data directory. A raw disk has no such
          * directory, so use the directory of the state file instead. DRBD's generation identifiers identify
          * the data itself. */
@@ -205,5 +205,5 @@ bool drbd_setup_init(struct data_context *d, struct drbd_setup *setup)
                 return data_fail(d,
                                  "the DRBD kernel module is not available; run 'modprobe drbd' to see why");
         derive_secret(&d->settings, setup->secret);
-        return write_config_files(d, setup, strstr(text, " verify-alg ") != NULL);
+        return write_config_files(d, setup, strstr(text, " verify-alg ") != nullptr);
 }

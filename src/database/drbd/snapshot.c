@@ -28,7 +28,7 @@
 
 bool drbd_snapshot_exists(const struct data_persistent_state *m)
 {
-        return strchr(m->note, SEPARATOR_SNAPSHOT_DONE) != NULL;
+        return strchr(m->note, SEPARATOR_SNAPSHOT_DONE) != nullptr;
 }
 
 /* The snapshot's name must be removed from the state file as soon as the device is writable. DRBD keeps the
@@ -39,7 +39,7 @@ void drbd_snapshot_forget(struct data_context *d)
         char *snapshot = strpbrk(d->persistent.note,
                                  (char[]){SEPARATOR_SNAPSHOT_DONE, SEPARATOR_SNAPSHOT_STARTED, '\0'});
 
-        if (snapshot == NULL)
+        if (snapshot == nullptr)
                 return;
         *snapshot = '\0';
         (void)data_state_save(&d->settings, &d->persistent);
@@ -63,7 +63,7 @@ static void record_snapshot_created(struct data_context *d, struct drbd_snapshot
         k->failure_logged = false;
         /* drbd_snapshot_forget() has removed the name, because the device became writable meanwhile. The
          * snapshot is already outdated. */
-        if (snapshot == NULL)
+        if (snapshot == nullptr)
                 return;
         *snapshot = SEPARATOR_SNAPSHOT_DONE;
         (void)data_state_save(&d->settings, &d->persistent);
@@ -75,7 +75,7 @@ static void record_snapshot_created(struct data_context *d, struct drbd_snapshot
 
 static enum data_step_result start_lvm_job(struct data_context *d, const char *name, char *const argv[])
 {
-        char *environment[] = {"LC_ALL=C", "LVM_SUPPRESS_FD_WARNINGS=1", NULL};
+        char *environment[] = {"LC_ALL=C", "LVM_SUPPRESS_FD_WARNINGS=1", nullptr};
         int r = data_job_start(d, name, argv, environment);
 
         if (r == 0)
@@ -102,7 +102,7 @@ static enum data_step_result query_volume(struct data_context *d, char *lvm, con
                         "vg_name,lv_name,lv_size,vg_free,pool_lv",
                         "-S",
                         which,
-                        NULL};
+                        nullptr};
 
         snprintf(which, sizeof(which), "lv_kernel_major=%u && lv_kernel_minor=%u", major(at->st_rdev),
                  minor(at->st_rdev));
@@ -115,9 +115,9 @@ static enum data_step_result query_snapshot(struct data_context *d, char *lvm, c
 {
         char which[2 * DRBD_VOLUME_NAME_SIZE + 32];
         int group = (int)strcspn(snapshot, "/");
-        char *argv[] = {lvm,           "lvs", "--config", LVM_DEVICE_FILTER, "--noheadings",
-                        "--separator", "/",   "-o",       "lv_name,origin",  "-S",
-                        which,         NULL};
+        char *argv[] = {lvm,           "lvs",  "--config", LVM_DEVICE_FILTER, "--noheadings",
+                        "--separator", "/",    "-o",       "lv_name,origin",  "-S",
+                        which,         nullptr};
 
         snprintf(which, sizeof(which), "vg_name=\"%.*s\" && lv_name=\"%s\"", group, snapshot,
                  snapshot + group + (snapshot[group] == '/'));
@@ -148,11 +148,11 @@ static void handle_snapshot_query_result(struct data_context *d, struct drbd_sna
                 return;
         }
         const char *snapshot = strchr(d->persistent.note, SEPARATOR_SNAPSHOT_STARTED);
-        const char *name = snapshot ? strchr(snapshot, '/') : NULL;
-        const char *line = name ? strstr(d->job.output_tail, name + 1) : NULL;
+        const char *name = snapshot ? strchr(snapshot, '/') : nullptr;
+        const char *line = name ? strstr(d->job.output_tail, name + 1) : nullptr;
         const char *origin = line ? line + strlen(name + 1) : "";
 
-        if (origin[0] == '/' && origin[1] != '\0' && strchr(" \n", origin[1]) == NULL)
+        if (origin[0] == '/' && origin[1] != '\0' && strchr(" \n", origin[1]) == nullptr)
                 record_snapshot_created(d, k);
         else
                 drbd_snapshot_forget(d);
@@ -162,7 +162,7 @@ static void handle_snapshot_query_result(struct data_context *d, struct drbd_sna
 static void choose_snapshot_name(const struct data_context *d, struct drbd_snapshot *snapshot)
 {
         char epoch[DATA_EPOCH_TEXT_SIZE], date[32];
-        time_t now = time(NULL);
+        time_t now = time(nullptr);
         struct tm at;
 
         strftime(date, sizeof(date), "%Y%m%d-%H%M%S", gmtime_r(&now, &at));
@@ -187,7 +187,7 @@ static enum data_step_result start_lvcreate(struct data_context *d, char *lvm, s
                         thin ? "--setactivationskip" : "-L",
                         thin ? "n" : size,
                         origin,
-                        NULL};
+                        nullptr};
 
         choose_snapshot_name(d, snapshot);
         snprintf(size, sizeof(size), "%" PRIu64 "m", snapshot->size / MB + 1);
@@ -226,11 +226,11 @@ enum data_step_result drbd_snapshot_create(struct data_context *d, struct drbd_s
                 return invalidated ? DATA_STEP_DONE : report_snapshot_needs_lvm(d, snapshot);
         }
         char *begun = strchr(d->persistent.note, SEPARATOR_SNAPSHOT_STARTED);
-        if (begun == NULL && snapshot->size != 0)
+        if (begun == nullptr && snapshot->size != 0)
                 return start_lvcreate(d, lvm, snapshot);
         if (data_now_ms() < snapshot->retry_at)
                 return DATA_STEP_FAILED; /* The status text already has the reason. */
-        if (begun != NULL)
+        if (begun != nullptr)
                 return query_snapshot(d, lvm, begun + 1);
         snapshot->retry_at = data_now_ms() + RETRY_DELAY_MS;
         return query_volume(d, lvm, &at);

@@ -95,9 +95,9 @@ static MYSQL_ROW find_account_row(MYSQL_RES *existing, const char *user, const c
         MYSQL_ROW row;
 
         mysql_data_seek(existing, 0);
-        while ((row = mysql_fetch_row(existing)) != NULL)
+        while ((row = mysql_fetch_row(existing)) != nullptr)
                 if (strcmp(row[COLUMN_USER], user) == 0 &&
-                    (host == NULL ? row[COLUMN_UNLOCKED][0] == '1' : strcmp(row[COLUMN_HOST], host) == 0))
+                    (host == nullptr ? row[COLUMN_UNLOCKED][0] == '1' : strcmp(row[COLUMN_HOST], host) == 0))
                         break;
         return row;
 }
@@ -107,8 +107,8 @@ static bool is_account_intact(const struct account_repair_context *p, const stru
         const struct maria_engine *m = p->d->engine_state;
         uint64_t needed = PRIV_REPLICATION_SLAVE | (a->is_semisync ? 0 : PRIV_SLAVE_MONITOR);
 
-        return row != NULL && strcmp(row[COLUMN_HASH], p->hash) == 0 &&
-               (strtoull(row[COLUMN_ACCESS], NULL, 10) & needed) == needed &&
+        return row != nullptr && strcmp(row[COLUMN_HASH], p->hash) == 0 &&
+               (strtoull(row[COLUMN_ACCESS], nullptr, 10) & needed) == needed &&
                (row[COLUMN_TLS][0] == '1') == (p->d->settings.tls != DATA_TLS_PREFER) &&
                (a->is_semisync || (row[COLUMN_UNLOCKED][0] == '1' &&
                                    atoi(row[COLUMN_TABLE_GRANT_COUNT]) >= 1 + (m->recovery_id[0] != '\0')));
@@ -159,7 +159,7 @@ static bool create_user(const struct account_repair_context *p, const char *user
 static bool create_account(struct account_repair_context *p, const struct account *a, const char *host)
 {
         struct maria_engine *m = maria_get_engine(p->d);
-        bool locked = a->is_semisync && find_account_row(p->existing, a->user, NULL) == NULL;
+        bool locked = a->is_semisync && find_account_row(p->existing, a->user, nullptr) == nullptr;
 
         if (!begin_account_changes(p) || !create_user(p, a->user, host, locked) ||
             !maria_execute(m, "alter user '%s'@'%s' password expire never", a->user, host) ||
@@ -198,7 +198,7 @@ static bool drop_unneeded_accounts(struct account_repair_context *p)
         char user[3 * MARIA_HOST_SIZE], host[3 * MARIA_HOST_SIZE];
 
         mysql_data_seek(p->existing, 0);
-        for (MYSQL_ROW row; (row = mysql_fetch_row(p->existing)) != NULL;)
+        for (MYSQL_ROW row; (row = mysql_fetch_row(p->existing)) != nullptr;)
                 if (!is_account_needed(p->d, row) &&
                     maria_quote(row[COLUMN_USER], '\'', user, sizeof(user)) &&
                     maria_quote(row[COLUMN_HOST], '\'', host, sizeof(host)) &&
@@ -214,7 +214,7 @@ static bool restore_own_account(struct account_repair_context *p)
         struct maria_engine *m = maria_get_engine(p->d);
         const char *user = p->d->settings.user;
 
-        return find_account_row(p->existing, user, "localhost") != NULL ||
+        return find_account_row(p->existing, user, "localhost") != nullptr ||
                (begin_account_changes(p) &&
                 maria_execute(m, "create or replace user '%s'@'localhost' identified via unix_socket",
                               user) &&
@@ -231,7 +231,7 @@ static bool reconcile_accounts(struct data_context *d, bool *ret_created)
 {
         struct maria_engine *m = maria_get_engine(d);
         struct account_repair_context p = {.d = d, .existing = read_accounts(d)};
-        bool good = p.existing != NULL && restore_own_account(&p);
+        bool good = p.existing != nullptr && restore_own_account(&p);
         struct account a;
 
         hash_password(m->password, p.hash);
@@ -301,7 +301,7 @@ void maria_accounts_repair(struct data_context *d)
 {
         const struct maria_engine *m = maria_get_engine(d);
 
-        if (m->lock_conn == NULL && data_now_ms() >= m->accounts.next_check && repair_accounts_now(d))
+        if (m->lock_conn == nullptr && data_now_ms() >= m->accounts.next_check && repair_accounts_now(d))
                 unblock_hosts_if_needed(d);
 }
 
@@ -333,7 +333,7 @@ static bool parse_host_from_error(unsigned code, const char *message, char host[
 {
         const char *at = strstr(message, "message: "), *before = code == ER_ACCESS_DENIED_ERROR ? "'@'" : "'";
 
-        if (at == NULL || (at = strstr(at, before)) == NULL)
+        if (at == nullptr || (at = strstr(at, before)) == nullptr)
                 return false;
         at += strlen(before);
         /* The host becomes part of an account name, so do not accept the SQL wildcards % and _. */

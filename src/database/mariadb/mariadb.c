@@ -28,10 +28,10 @@ static bool accept_installation(const struct data_settings *s, const char *serve
         static const char remedy[] =
                 "the mariadb section supports only MariaDB; use a mysql section for MySQL 8.0 and 8.4, and otherwise the OCF agent heartbeat:mysql (see haven-agents(5))";
 
-        if (strstr(banner, "MariaDB") == NULL)
+        if (strstr(banner, "MariaDB") == nullptr)
                 text_format(why, DATA_TEXT_SIZE, "%s is %s %u.%u.%u, but %s", server,
-                            strstr(banner, "Percona") != NULL ? "Percona Server" : "MySQL", version / 10000,
-                            version / 100 % 100, version % 100, remedy);
+                            strstr(banner, "Percona") != nullptr ? "Percona Server" : "MySQL",
+                            version / 10000, version / 100 % 100, version % 100, remedy);
         else if (access(PATH_FORMAT("%s/mysql.ibd", s->data), F_OK) == 0)
                 text_format(why, DATA_TEXT_SIZE, "%s is a data directory of MySQL or Percona Server, but %s",
                             s->data, remedy);
@@ -63,7 +63,7 @@ static struct maria_engine engine_state = {.owner = DATA_NO_NODE};
 
 static bool detect_installation(struct data_context *d, char why[static DATA_TEXT_SIZE])
 {
-        static const char *const names[] = {"mariadbd", "mysqld", NULL};
+        static const char *const names[] = {"mariadbd", "mysqld", nullptr};
         unsigned version;
 
         d->engine_state = &engine_state;
@@ -121,7 +121,7 @@ const struct maria_flavor maria_flavor = {
         .default_binlog = "haven-bin",
         .bind_list_version = 101100,
         .needs_own_tmpdir = true,
-        .locked_files = (const char *const[]){"ibdata1", "aria_log_control", NULL},
+        .locked_files = (const char *const[]){"ibdata1", "aria_log_control", nullptr},
         .find_nontransactional_tables = maria_find_nontransactional_tables,
         .build_validation_command = maria_build_validation_command,
         .find_conflicts = maria_find_conflicts,

@@ -68,7 +68,7 @@ static void open_memory_tables(struct maria_engine *m)
                 m, "select table_schema, table_name from information_schema.tables where engine = 'MEMORY'"
                    " and table_schema <> 'information_schema'");
 
-        for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
+        for (MYSQL_ROW row; result != nullptr && (row = mysql_fetch_row(result)) != nullptr;)
                 if (maria_quote(row[0], '`', schema, sizeof(schema)) &&
                     maria_quote(row[1], '`', table, sizeof(table)))
                         maria_execute(m, "select 1 from %s.%s limit 1", schema, table);

@@ -26,11 +26,11 @@ bool maria_query_variables(struct data_context *d)
                 " when not @@global.gtid_strict_mode and not @@global.read_only then 'gtid_strict_mode'"
                 " when @@global.slave_exec_mode <> 'STRICT' and not %d then 'slave_exec_mode' end as changed",
                 m->idempotent);
-        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
+        MYSQL_ROW row = result == nullptr ? nullptr : mysql_fetch_row(result);
 
-        if (row != NULL) {
+        if (row != nullptr) {
                 now->read_only = maria_column_int(result, row, "read_only") != 0;
-                now->server_id = (uint32_t)strtoul(maria_column_value(result, row, "number"), NULL, 10);
+                now->server_id = (uint32_t)strtoul(maria_column_value(result, row, "number"), nullptr, 10);
                 text_copy(now->changed_variable, sizeof(now->changed_variable),
                           maria_column_value(result, row, "changed"));
                 now->is_primary = !now->read_only;
@@ -45,7 +45,7 @@ bool maria_query_variables(struct data_context *d)
                 gtid_set_parse(maria_column_value(result, row, "history"), &now->highest_pos);
                 gtid_set_merge(&now->highest_pos, &now->current_pos);
         }
-        return row != NULL;
+        return row != nullptr;
 }
 
 static void parse_slave_status(MYSQL_RES *result, MYSQL_ROW row, struct maria_slave_status *s)
@@ -60,13 +60,13 @@ bool maria_query_replication(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
         auto_free_result MYSQL_RES *result = maria_query(m, "show slave status");
-        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
+        MYSQL_ROW row = result == nullptr ? nullptr : mysql_fetch_row(result);
 
-        if (row != NULL)
+        if (row != nullptr)
                 parse_slave_status(result, row, &m->state.slave);
-        if (result != NULL)
+        if (result != nullptr)
                 maria_history_detect_replay(d);
-        return result != NULL;
+        return result != nullptr;
 }
 
 bool maria_record_sync_start(struct data_context *d)
@@ -74,9 +74,9 @@ bool maria_record_sync_start(struct data_context *d)
         struct maria_engine *m = maria_get_engine(d);
         auto_free_result MYSQL_RES *result =
                 maria_query(m, "select @@global.gtid_binlog_pos, @@global.gtid_binlog_state");
-        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
+        MYSQL_ROW row = result == nullptr ? nullptr : mysql_fetch_row(result);
 
-        return row != NULL && row[0] != NULL && row[1] != NULL &&
+        return row != nullptr && row[0] != nullptr && row[1] != nullptr &&
                gtid_set_parse(row[0], &m->sync_start_position) &&
                gtid_set_parse(row[1], &m->sync_start_highest);
 }

@@ -41,7 +41,7 @@ bool maria_update_recovery_id(struct data_context *d)
         bool outside = maria_has_run_outside(&d->settings);
 
         /* After a file error, data_role_enter_epoch() refuses the promotion. */
-        if ((!crashed && !restored && !outside) || data_file_error() != NULL)
+        if ((!crashed && !restored && !outside) || data_file_error() != nullptr)
                 return true;
         text_format(id, sizeof(id), "%s%08x%08x",
                     restored  ? MARIA_RESTORED_ID_PREFIX

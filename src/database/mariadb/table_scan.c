@@ -39,7 +39,7 @@ static const char *nontransactional_engine_name(uint8_t number)
         case 16: return "ARCHIVE";
         case 17: return "CSV";
         case 42: return "Aria";
-        default: return NULL;
+        default: return nullptr;
         }
 }
 
@@ -97,7 +97,7 @@ static void scan_table(void *user, int directory, const char *database, const ch
                 s->error = -errno;
         uint8_t number =
                 head[head[ENGINE_OFFSET] == ENGINE_PARTITIONED ? PARTITION_ENGINE_OFFSET : ENGINE_OFFSET];
-        if (head[0] != 0xfe || head[1] != 0x01 || nontransactional_engine_name(number) == NULL)
+        if (head[0] != 0xfe || head[1] != 0x01 || nontransactional_engine_name(number) == nullptr)
                 return;
         if (number == ENGINE_MEMORY)
                 s->tables->in_memory++;

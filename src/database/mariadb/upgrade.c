@@ -43,7 +43,7 @@ void maria_upgrade_record_backup_release(const struct data_settings *s)
 
                 (void)file_read_text(PATH_FORMAT("%s/%s", s->data, names[i]), text, sizeof(text));
                 const char *at = strstr(text, key);
-                if (at != NULL)
+                if (at != nullptr)
                         write_record(s, at + strlen(key));
         }
 }
@@ -81,7 +81,7 @@ static void record_failure(const char *why)
 
 static void start_job(struct data_context *d)
 {
-        static const char *const names[] = {"mariadb-upgrade", "mysql_upgrade", NULL};
+        static const char *const names[] = {"mariadb-upgrade", "mysql_upgrade", nullptr};
         static struct maria_cmdline o;
         char program[DATA_PATH_SIZE], why[DATA_TEXT_SIZE];
 
@@ -96,7 +96,7 @@ static void start_job(struct data_context *d)
         maria_cmdline_add(&o, "--user=%s", d->settings.user);
         maria_cmdline_add(&o, "--skip-write-binlog");
         maria_cmdline_add(&o, "--silent");
-        int error = data_side_job_start(d, UPGRADE_JOB, o.argv, NULL);
+        int error = data_side_job_start(d, UPGRADE_JOB, o.argv, nullptr);
         if (error != 0)
                 record_failure(data_error_text(-error));
         upgrade.job_pid = d->side_job.pid;
@@ -123,7 +123,7 @@ void maria_upgrade_tables(struct data_context *d, bool may_begin)
                 finish_job(d);
         if (upgrade.job_pid == 0 && upgrade.server_pid != m->state.pid)
                 upgrade = (typeof(upgrade)){.server_pid = m->state.pid};
-        if (may_begin && upgrade.upgraded_pid != m->state.pid && d->side_job.pid == 0 && m->sql != NULL &&
+        if (may_begin && upgrade.upgraded_pid != m->state.pid && d->side_job.pid == 0 && m->sql != nullptr &&
             !d->desired.alone && data_now_ms() >= upgrade.retry_at) {
                 if (needs_upgrade(d))
                         start_job(d);

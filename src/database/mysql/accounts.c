@@ -66,7 +66,7 @@ static const char *compute_key_tag(const struct maria_engine *m, char tag[static
 {
         uint8_t hash[(KEY_TAG_SIZE - 1) / 2];
 
-        crypto_generichash(hash, sizeof(hash), (const uint8_t *)m->password, strlen(m->password), NULL, 0);
+        crypto_generichash(hash, sizeof(hash), (const uint8_t *)m->password, strlen(m->password), nullptr, 0);
         return sodium_bin2hex(tag, KEY_TAG_SIZE, hash, sizeof(hash));
 }
 
@@ -94,7 +94,7 @@ static MYSQL_ROW find_row(MYSQL_RES *existing, const char *user, const char *hos
         MYSQL_ROW row;
 
         mysql_data_seek(existing, 0);
-        while ((row = mysql_fetch_row(existing)) != NULL &&
+        while ((row = mysql_fetch_row(existing)) != nullptr &&
                (strcmp(row[COLUMN_USER], user) != 0 || strcmp(row[COLUMN_HOST], host) != 0))
                 ;
         return row;
@@ -125,10 +125,10 @@ static bool allow_account_changes(struct mysqld_engine *y)
 static bool create_account(struct maria_engine *m, const struct account *a, MYSQL_ROW old)
 {
         bool locked = text_starts_with(a->user, MARIA_SYNC_USER_PREFIX) &&
-                      (old == NULL || old[COLUMN_UNLOCKED][0] != '1');
+                      (old == nullptr || old[COLUMN_UNLOCKED][0] != '1');
         char tag[KEY_TAG_SIZE], seal[80];
 
-        return (old == NULL || execute_for_row(m, "drop user if exists", old, "")) &&
+        return (old == nullptr || execute_for_row(m, "drop user if exists", old, "")) &&
                maria_execute(
                        m,
                        "create user '%s'@'%s' identified with caching_sha2_password by '%s' require ssl password expire never account lock",
@@ -156,7 +156,7 @@ static MYSQL_ROW find_unneeded_row(const struct data_settings *s, const struct a
                                    MYSQL_RES *existing)
 {
         mysql_data_seek(existing, 0);
-        for (MYSQL_ROW row; (row = mysql_fetch_row(existing)) != NULL;) {
+        for (MYSQL_ROW row; (row = mysql_fetch_row(existing)) != nullptr;) {
                 bool is_needed = strcmp(row[COLUMN_USER], s->user) == 0;
 
                 for (size_t i = 0; !is_needed && i < needed->count; i++)
@@ -165,7 +165,7 @@ static MYSQL_ROW find_unneeded_row(const struct data_settings *s, const struct a
                 if (!is_needed)
                         return row;
         }
-        return NULL;
+        return nullptr;
 }
 
 static enum data_step_result result_of_change(bool succeeded)
@@ -180,12 +180,12 @@ static enum data_step_result correct_one_account(struct data_context *d, MYSQL_R
         const struct account_list *needed = list_needed_accounts(&d->settings);
         MYSQL_ROW row;
 
-        if (find_row(existing, d->settings.user, "localhost") == NULL)
+        if (find_row(existing, d->settings.user, "localhost") == nullptr)
                 return result_of_change(allow_account_changes(y) && create_own_account(d));
         for (const struct account *a = needed->account; a < needed->account + needed->count; a++)
-                if ((row = find_row(existing, a->user, a->host)) == NULL || row[COLUMN_INTACT][0] != '1')
+                if ((row = find_row(existing, a->user, a->host)) == nullptr || row[COLUMN_INTACT][0] != '1')
                         return result_of_change(allow_account_changes(y) && create_account(&y->base, a, row));
-        if ((row = find_unneeded_row(&d->settings, needed, existing)) != NULL)
+        if ((row = find_unneeded_row(&d->settings, needed, existing)) != nullptr)
                 return result_of_change(allow_account_changes(y) &&
                                         execute_for_row(&y->base, "drop user if exists", row, ""));
         return DATA_STEP_DONE;
@@ -196,9 +196,10 @@ enum data_step_result mysqld_accounts_reconcile(struct data_context *d)
         struct mysqld_engine *y = mysqld_get_engine(d);
         bool was_protected = mysqld_get_engine(d)->super_read_only;
         auto_free_result MYSQL_RES *existing = read_accounts(d);
-        enum data_step_result step = existing == NULL ? DATA_STEP_FAILED : correct_one_account(d, existing);
+        enum data_step_result step =
+                existing == nullptr ? DATA_STEP_FAILED : correct_one_account(d, existing);
 
-        if (was_protected && !y->super_read_only && y->base.sql != NULL)
+        if (was_protected && !y->super_read_only && y->base.sql != nullptr)
                 y->super_read_only = maria_execute(&y->base, "set global super_read_only = 1");
         return step;
 }
@@ -221,10 +222,10 @@ void mysqld_accounts_repair(struct data_context *d)
         static bool changed;
         struct maria_engine *m = maria_get_engine(d);
 
-        if (m->lock_conn != NULL || data_now_ms() < m->accounts.next_check)
+        if (m->lock_conn != nullptr || data_now_ms() < m->accounts.next_check)
                 return;
         enum data_step_result step = mysqld_accounts_reconcile(d);
-        if (step == DATA_STEP_FAILED && m->sql != NULL && m->sql_code != m->accounts.error)
+        if (step == DATA_STEP_FAILED && m->sql != nullptr && m->sql_code != m->accounts.error)
                 data_log_event(
                         d,
                         "cannot repair haven's database accounts: %s; replicas might be unable to connect until this error is fixed",
@@ -245,10 +246,10 @@ bool mysqld_unlock_only_account(struct data_context *d, uint8_t node)
 {
         struct maria_engine *m = maria_get_engine(d);
         auto_free_result MYSQL_RES *existing = read_accounts(d);
-        MYSQL_ROW chosen = NULL;
-        bool good = existing != NULL;
+        MYSQL_ROW chosen = nullptr;
+        bool good = existing != nullptr;
 
-        for (MYSQL_ROW row; good && (row = mysql_fetch_row(existing)) != NULL;) {
+        for (MYSQL_ROW row; good && (row = mysql_fetch_row(existing)) != nullptr;) {
                 if (!text_starts_with(row[COLUMN_USER], MARIA_SYNC_USER_PREFIX))
                         continue;
                 if (node != DATA_NO_NODE &&
@@ -258,7 +259,7 @@ bool mysqld_unlock_only_account(struct data_context *d, uint8_t node)
                 else if (row[COLUMN_UNLOCKED][0] == '1')
                         good = execute_for_row(m, "alter user", row, "account lock");
         }
-        if (good && chosen != NULL && chosen[COLUMN_UNLOCKED][0] != '1')
+        if (good && chosen != nullptr && chosen[COLUMN_UNLOCKED][0] != '1')
                 good = execute_for_row(m, "alter user", chosen, "account unlock");
         return good;
 }

@@ -67,7 +67,7 @@ int mysqld_binlog_find_divergence(const char *path, const struct mysqld_gtids *p
         auto_fclose FILE *file = file_open_stream(path);
 
         *ret_surplus = (struct binlog_divergence){0};
-        if (file == NULL)
+        if (file == nullptr)
                 return -errno;
         return fread(magic, sizeof(magic), 1, file) == 1 && memcmp(magic, MAGIC, sizeof(magic)) == 0
                        ? scan_events(file, primary, wanted, ret_surplus, found)

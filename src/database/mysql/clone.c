@@ -48,7 +48,7 @@ static struct {
 
 static enum data_step_result start_stage(struct data_context *d, enum stage stage, char *const argv[])
 {
-        enum data_step_result step = data_job_start_step(d, "clone", argv, NULL);
+        enum data_step_result step = data_job_start_step(d, "clone", argv, nullptr);
 
         copy.stage = stage;
         if (step == DATA_STEP_FAILED)
@@ -144,15 +144,15 @@ static void send_clone_statement(struct data_context *d)
                                maria_node_port(d, d->replacement.source), maria_get_engine(d)->password,
                                directory);
         copy.next_progress = data_now_ms() + PROGRESS_INTERVAL_MS;
-        copy.sql = mysql_init(NULL);
-        if (copy.sql == NULL)
+        copy.sql = mysql_init(nullptr);
+        if (copy.sql == nullptr)
                 return;
         mysql_options(copy.sql, MYSQL_OPT_CONNECT_TIMEOUT, &seconds);
         mysql_options(copy.sql, MYSQL_OPT_READ_TIMEOUT, &seconds);
         mysql_options(copy.sql, MYSQL_SET_CHARSET_NAME, "utf8mb4");
         mysql_options(copy.sql, MYSQL_INIT_COMMAND, mysqld_get_engine(d)->primary.charsets_sql);
-        if (mysql_real_connect(copy.sql, NULL, "root", NULL, NULL, 0,
-                               MARIA_PRIVATE_PATH(&d->settings, SCRATCH_SOCKET), 0) == NULL ||
+        if (mysql_real_connect(copy.sql, nullptr, "root", nullptr, nullptr, 0,
+                               MARIA_PRIVATE_PATH(&d->settings, SCRATCH_SOCKET), 0) == nullptr ||
             mysql_send_query(copy.sql, statement, n) != 0)
                 maria_close(&copy.sql);
 }
@@ -179,7 +179,7 @@ static void read_result(struct data_context *d)
         copy.lacks_space = mysql_errno(copy.sql) == ERROR_NOT_ENOUGH_SPACE;
         if (!failed)
                 end_transfer(d, "");
-        else if (mysql_errno(copy.sql) == ERROR_FROM_PRIMARY && strstr(error, PRIMARY_IS_BUSY) != NULL)
+        else if (mysql_errno(copy.sql) == ERROR_FROM_PRIMARY && strstr(error, PRIMARY_IS_BUSY) != nullptr)
                 wait_for_turn(d);
         else
                 end_transfer(d, error[0] != '\0' ? error : "the transfer failed");
@@ -193,7 +193,7 @@ static void poll_transfer(struct data_context *d)
                 copy.next_progress = data_now_ms() + PROGRESS_INTERVAL_MS;
                 data_set_status(
                         d, "taking a full copy of the data from %s: %llu MB received", data_primary_name(d),
-                        (unsigned long long)maria_dir_size(MARIA_PRIVATE_PATH(&d->settings, "new"), NULL) /
+                        (unsigned long long)maria_dir_size(MARIA_PRIVATE_PATH(&d->settings, "new"), nullptr) /
                                 1000000);
         }
 }
@@ -203,9 +203,9 @@ static void supervise_transfer(struct data_context *d)
         if (mysqld_knows_primary(d))
                 copy.primary_seen_at = data_now_ms();
         if (d->desired.owner != d->replacement.source ||
-            (copy.sql != NULL && data_now_ms() > copy.primary_seen_at + PRIMARY_ABSENCE_MAX_MS))
+            (copy.sql != nullptr && data_now_ms() > copy.primary_seen_at + PRIMARY_ABSENCE_MAX_MS))
                 end_transfer(d, "the primary has changed or does not respond");
-        else if (copy.sql != NULL)
+        else if (copy.sql != nullptr)
                 poll_transfer(d);
         else if (!mysqld_knows_primary(d))
                 (void)maria_wait_for_promotion(d);
@@ -218,15 +218,15 @@ static uint64_t parse_needed_space(const char *error)
 {
         static const char words[] = "size is ", units[] = "KMGT";
         const char *at = strstr(error, words);
-        char *end = NULL;
+        char *end = nullptr;
 
-        if (at == NULL)
+        if (at == nullptr)
                 return 0;
 
         double size = strtod(at + strlen(words), &end);
-        const char *unit = size > 0 && end[0] == ' ' && end[1] != '\0' ? strchr(units, end[1]) : NULL;
+        const char *unit = size > 0 && end[0] == ' ' && end[1] != '\0' ? strchr(units, end[1]) : nullptr;
 
-        return unit == NULL ? 0 : (uint64_t)(size * (double)(UINT64_C(1) << 10 * (unit - units + 1)));
+        return unit == nullptr ? 0 : (uint64_t)(size * (double)(UINT64_C(1) << 10 * (unit - units + 1)));
 }
 
 static bool would_fit_without_old_data(const struct data_settings *s)
@@ -258,7 +258,7 @@ static enum data_step_result report_failure(struct data_context *d)
         const struct maria_engine *m = maria_get_engine(d);
         const char *logged = strstr(d->job.output_tail, "[ERROR] ");
         const char *why = copy.error[0] != '\0'           ? copy.error
-                          : logged != NULL                ? logged
+                          : logged != nullptr             ? logged
                           : d->job.output_tail[0] != '\0' ? d->job.output_tail
                                                           : "the copy was interrupted";
 

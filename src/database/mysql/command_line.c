@@ -98,7 +98,7 @@ char *const *mysqld_build_validation_command(const struct data_context *d)
                 "keyring|rewriter|rpl.semi.sync|thread.pool|validate.password|version.tokens)/--loose-\\1/' -e '/^--/p' |\n"
                 "xargs -d '\\n' sh -c 'exec \"$0\" --no-defaults \"$@\" --datadir=/nonexistent --log-error-verbosity=1"
                 " --validate-config' \"$server\"";
-        static const char *const names[] = {"my_print_defaults", NULL};
+        static const char *const names[] = {"my_print_defaults", nullptr};
         static struct maria_cmdline o;
         const struct maria_engine *m = d->engine_state;
         char program[DATA_PATH_SIZE], why[DATA_TEXT_SIZE];
@@ -149,7 +149,7 @@ bool mysqld_add_scratch_command(struct data_context *d, struct maria_cmdline *o,
         maria_cmdline_add(o, "--no-defaults");
         maria_cmdline_add(o, "--datadir=%s", directory);
         for (size_t i = 0; i < ARRAY_SIZE(inherited); i++)
-                if (maria_option_value(&file, inherited[i]) != NULL)
+                if (maria_option_value(&file, inherited[i]) != nullptr)
                         maria_cmdline_add(o, "--loose-%s=%.*s", inherited[i], DATA_PATH_SIZE,
                                           maria_option_value(&file, inherited[i]));
         for (size_t i = 0; i < ARRAY_SIZE(own); i++)

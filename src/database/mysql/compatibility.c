@@ -39,7 +39,7 @@ static bool has_data_of_other_server(const struct data_settings *s, char why[sta
 bool mysqld_accept_installation(const struct data_settings *s, const char *server, const char *banner,
                                 unsigned version, char why[static DATA_TEXT_SIZE])
 {
-        if (strstr(banner, "MariaDB") != NULL)
+        if (strstr(banner, "MariaDB") != nullptr)
                 text_format(why, DATA_TEXT_SIZE, "%s is MariaDB; use a mariadb section instead", server);
         else if (version < VERSION_MIN || (version / 100 != 800 && version / 100 != 804))
                 text_format(why, DATA_TEXT_SIZE,
@@ -84,7 +84,7 @@ static bool is_option_on(const struct maria_file_options *file, const char *name
 {
         const char *value = maria_option_value(file, name);
 
-        return value != NULL && maria_value_is_on(value);
+        return value != nullptr && maria_value_is_on(value);
 }
 
 /* Returns why haven cannot work with the option, or NULL. */
@@ -113,18 +113,19 @@ static const char *find_objection(const struct maria_file_options *file, const c
             strcasecmp(maria_option_value(file, name), "InnoDB") != 0)
                 return "only InnoDB tables can be replicated without loss";
         if (text_starts_with(name, "group-replication") ||
-            (loads && strstr(value, "group_replication") != NULL))
+            (loads && strstr(value, "group_replication") != nullptr))
                 return "Group Replication manages replication itself";
-        if (strstr(name, "semi-sync-master") != NULL || strstr(name, "semi-sync-slave") != NULL ||
-            (loads && (strstr(value, "semisync_master") != NULL || strstr(value, "semisync_slave") != NULL)))
+        if (strstr(name, "semi-sync-master") != nullptr || strstr(name, "semi-sync-slave") != nullptr ||
+            (loads &&
+             (strstr(value, "semisync_master") != nullptr || strstr(value, "semisync_slave") != nullptr)))
                 return "haven loads the plugins semisync_source and semisync_replica, which exclude their predecessors";
-        return NULL;
+        return nullptr;
 }
 
 static void find_network_conflicts(const struct data_settings *s, struct maria_conflicts *conflicts)
 {
         for (uint8_t i = 0; i < DATA_NODES_MAX; i++)
-                if (strchr(s->node[i].address, ':') != NULL) {
+                if (strchr(s->node[i].address, ':') != nullptr) {
                         maria_add_conflict(
                                 conflicts,
                                 "the first address of node %s is an IPv6 address, which the clone plugin cannot connect to; list an IPv4 address first",
@@ -146,7 +147,7 @@ void mysqld_find_conflicts(struct data_context *d, const struct maria_file_optio
                 const struct maria_file_option *each = &file->option[i];
                 const char *objection = find_objection(file, each->name, each->value);
 
-                if (objection != NULL)
+                if (objection != nullptr)
                         maria_add_conflict(conflicts,
                                            "%s = %s is not supported, because %s; remove that option",
                                            each->name, each->value, objection);

@@ -13,14 +13,14 @@
 void mysqld_gtids_clear(struct mysqld_gtids *s)
 {
         free(s->range);
-        s->range = NULL;
+        s->range = nullptr;
         s->count = 0;
 }
 
 static void append_range(struct mysqld_gtids *s, const struct mysqld_gtid_range *range)
 {
         s->range = reallocarray(s->range, s->count + 1, sizeof(*s->range));
-        if (s->range == NULL)
+        if (s->range == nullptr)
                 abort();
         s->range[s->count++] = *range;
 }
@@ -55,7 +55,7 @@ static void normalize(struct mysqld_gtids *s)
 static uint64_t parse_number(const char **at)
 {
         size_t n = strspn(*at, DIGITS);
-        uint64_t number = n == 0 ? 0 : strtoull(*at, NULL, 10);
+        uint64_t number = n == 0 ? 0 : strtoull(*at, nullptr, 10);
 
         *at += n;
         return number <= INT64_MAX ? number : 0;

@@ -77,16 +77,16 @@ bool mysqld_query_variables(struct data_context *d)
                             "select @@global.read_only as read_only, @@global.super_read_only as super,"
                             " @@global.gtid_executed as executed, @@global.gtid_purged as purged%s",
                             y->base.state.managed ? managed : "");
-        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
+        MYSQL_ROW row = result == nullptr ? nullptr : mysql_fetch_row(result);
 
-        return row != NULL && store_variables(d, result, row);
+        return row != nullptr && store_variables(d, result, row);
 }
 
 MYSQL_ROW mysqld_find_default_channel(MYSQL_RES *result)
 {
         MYSQL_ROW row;
 
-        while ((row = mysql_fetch_row(result)) != NULL &&
+        while ((row = mysql_fetch_row(result)) != nullptr &&
                maria_column_value(result, row, "Channel_Name")[0] != '\0')
                 ;
         return row;
@@ -120,17 +120,17 @@ bool mysqld_query_replication(struct data_context *d)
         struct maria_engine *m = &y->base;
         auto_free_result MYSQL_RES *result = maria_query(m, "show replica status");
 
-        if (result == NULL)
+        if (result == nullptr)
                 return false;
         MYSQL_ROW row = mysqld_find_default_channel(result);
         m->state.slave = (struct maria_slave_status){0};
         mysqld_gtids_copy(&y->received, &y->executed);
-        if (row != NULL) {
+        if (row != nullptr) {
                 maria_parse_replica_status(result, row, &m->state.slave);
                 m->state.slave.configured = true;
                 m->state.slave.uses_gtid = maria_column_int(result, row, "Auto_Position") != 0;
         }
-        const char *text = row == NULL ? "" : maria_column_value(result, row, "Retrieved_Gtid_Set");
+        const char *text = row == nullptr ? "" : maria_column_value(result, row, "Retrieved_Gtid_Set");
         struct mysqld_gtids retrieved = {0};
         bool good = add_gtids(m, &retrieved, text) && add_gtids(m, &y->received, text) &&
                     detect_lost_transactions(d, &retrieved);

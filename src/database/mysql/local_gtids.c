@@ -9,7 +9,7 @@
 #include "base/text.h"
 
 #define ADOPTION_LOCK_PREFIX "haven:empty:"
-#define GTID_SIZE            (64 - sizeof(ADOPTION_LOCK_PREFIX) + 2) /* A lock's name has at most 64 characters. */
+#define GTID_SIZE (64 - sizeof(ADOPTION_LOCK_PREFIX) + 2) /* A lock's name has at most 64 characters. */
 
 static void find_missing(const struct mysqld_engine *y, const struct mysqld_gtids *local,
                          struct mysqld_gtids *missing)
@@ -108,7 +108,7 @@ void mysqld_commit_empty_transaction(struct data_context *d, const char *gtid)
         char statement[GTID_SIZE + 32];
 
         text_format(statement, sizeof(statement), "set gtid_next = '%s'", gtid);
-        if (sql != NULL && mysql_query(sql, "set sql_log_bin = 1, sql_log_off = 1") == 0 &&
+        if (sql != nullptr && mysql_query(sql, "set sql_log_bin = 1, sql_log_off = 1") == 0 &&
             mysql_query(sql, statement) == 0 && mysql_query(sql, "begin") == 0)
                 (void)mysql_send_query(sql, "commit", strlen("commit"));
         maria_close(&sql);
@@ -122,7 +122,7 @@ void mysqld_adopt_gtid(struct data_context *d)
         char gtid[GTID_SIZE];
         bool requested = false;
 
-        for (uint8_t node = 0; !requested && y->base.lock_conn == NULL && node < DATA_NODES_MAX; node++) {
+        for (uint8_t node = 0; !requested && y->base.lock_conn == nullptr && node < DATA_NODES_MAX; node++) {
                 mysqld_gtids_copy(&surplus, &y->replica[node]);
                 mysqld_gtids_subtract(&surplus, &y->executed);
                 for (size_t i = 0; !requested && i < surplus.count; i++)

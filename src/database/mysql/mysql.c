@@ -54,7 +54,7 @@ static void derive_password(const struct data_settings *s, char password[static 
 
 static bool detect_installation(struct data_context *d, char why[static DATA_TEXT_SIZE])
 {
-        static const char *const names[] = {"mysqld", NULL};
+        static const char *const names[] = {"mysqld", nullptr};
         struct maria_engine *m = &engine_state.base;
         unsigned version;
 
@@ -112,7 +112,7 @@ const struct maria_flavor maria_flavor = {
         .default_binlog = "binlog",
         .default_event_scheduler = true,
         /* Sending a copy releases the locks on the files that it reads, such as ibdata1. */
-        .locked_files = (const char *const[]){"ibdata1", "ibtmp1", "#ib_16384_0.dblwr", NULL},
+        .locked_files = (const char *const[]){"ibdata1", "ibtmp1", "#ib_16384_0.dblwr", nullptr},
         .may_lose_locks = true,
         .is_node_file = mysqld_is_node_file,
         .find_nontransactional_tables = mysqld_find_nontransactional_tables,

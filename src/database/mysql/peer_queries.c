@@ -59,7 +59,7 @@ static void store_primary_status(struct data_context *d, uint8_t node, MYSQL_RES
         struct maria_peer *p = &y->base.peer[node];
         MYSQL_ROW row = mysql_fetch_row(result);
 
-        p->is_primary = node == d->desired.owner && row != NULL &&
+        p->is_primary = node == d->desired.owner && row != nullptr &&
                         maria_column_int(result, row, "leads") != 0 &&
                         read_gtids(&y->primary.executed, result, row, "owned", "executed") &&
                         read_gtids(&y->primary.purged, result, row, "purged", "purged");
@@ -82,14 +82,14 @@ static void store_replica_status(struct data_context *d, uint8_t node, MYSQL_RES
 
         mysqld_gtids_clear(&y->replica[node]);
         p->is_receiving =
-                row != NULL &&
+                row != nullptr &&
                 read_gtids(&y->replica[node], result, row, "Retrieved_Gtid_Set", "Executed_Gtid_Set") &&
                 strcmp(maria_column_value(result, row, "Replica_IO_Running"), "Yes") == 0 &&
                 strcmp(maria_column_value(result, row, "Source_Host"),
                        d->settings.node[d->settings.self].address) == 0;
         p->received = mysqld_position_of(&y->replica[node]);
         p->behind_seconds =
-                row == NULL ? 0 : (uint32_t)maria_column_int(result, row, "Seconds_Behind_Source");
+                row == nullptr ? 0 : (uint32_t)maria_column_int(result, row, "Seconds_Behind_Source");
 }
 
 void mysqld_handle_peer_result(struct data_context *d, struct maria_peer *p, MYSQL_RES *result, bool owner)
@@ -100,7 +100,7 @@ void mysqld_handle_peer_result(struct data_context *d, struct maria_peer *p, MYS
         if (p->querying_events) {
                 MYSQL_ROW row = mysql_fetch_row(result);
 
-                if (row != NULL && row[0] != NULL)
+                if (row != nullptr && row[0] != nullptr)
                         mysqld_events_save_disabled(d, row[0]);
                 p->events_next = data_now_ms() + MARIA_EVENTS_POLL_MS;
         } else if (p->querying_settings) {

@@ -37,7 +37,7 @@ static bool is_among_options(const char *variable, char *const options[])
         char wanted[NAME_SIZE], each[NAME_SIZE];
 
         normalize_name(variable, wanted);
-        for (size_t i = 0; options[i] != NULL; i++) {
+        for (size_t i = 0; options[i] != nullptr; i++) {
                 normalize_name(options[i], each);
                 if (strcmp(each, wanted) == 0)
                         return true;
@@ -52,20 +52,19 @@ static void remove_overriding(json_t *group, char *const options[], struct mysql
         json_t *member;
         void *next;
 
-        json_object_foreach_safe(group, next, name, member)
-        {
+        json_object_foreach_safe (group, next, name, member) {
                 const char *value = json_string_value(json_object_get(member, "Value"));
                 size_t n = strlen(found->overriding);
 
-                if (value == NULL && json_is_object(member) &&
+                if (value == nullptr && json_is_object(member) &&
                     strcmp(name, "mysql_sensitive_variables") != 0) {
                         remove_overriding(member, options, found);
                         if (json_object_size(member) == 0)
                                 json_object_del(group, name);
-                } else if (value != NULL && strcmp(name, "event_scheduler") == 0 &&
+                } else if (value != nullptr && strcmp(name, "event_scheduler") == 0 &&
                            strcmp(value, "ON") != 0) {
                         found->disables_events = true;
-                } else if (value != NULL && is_among_options(name, options)) {
+                } else if (value != nullptr && is_among_options(name, options)) {
                         text_format(found->overriding + n, sizeof(found->overriding) - n, "%s%s",
                                     n > 0 ? ", " : "", name);
                         json_object_del(group, name);
@@ -78,7 +77,7 @@ static int write_file(const char *path, const json_t *all)
         if (json_object_size(all) <= 1) /* Only "Version" is left. */
                 return unlink(path) == 0 ? 0 : -errno;
         auto_free char *text = json_dumps(all, JSON_PRESERVE_ORDER);
-        return text == NULL ? -ENOMEM : file_replace(path, text, strlen(text), 0600);
+        return text == nullptr ? -ENOMEM : file_replace(path, text, strlen(text), 0600);
 }
 
 int mysqld_persisted_examine(const char *path, char *const options[], bool remove,
@@ -87,7 +86,7 @@ int mysqld_persisted_examine(const char *path, char *const options[], bool remov
         *ret_found = (struct mysqld_persisted){0};
         if (access(path, R_OK) == -1)
                 return errno == ENOENT ? 0 : -errno;
-        json_auto_t *all = json_load_file(path, 0, NULL);
+        json_auto_t *all = json_load_file(path, 0, nullptr);
         if (!json_is_object(all))
                 return -EBADMSG;
         remove_overriding(all, options, ret_found);

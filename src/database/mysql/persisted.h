@@ -11,4 +11,4 @@ struct mysqld_persisted {
 /* Compares the file `path` with the NULL-terminated arguments `options`. With `remove`, deletes the overriding
  * variables from the file. A missing file has none. Returns 0 or a negative errno. */
 [[nodiscard]] int mysqld_persisted_examine(const char *path, char *const options[], bool remove,
-                             struct mysqld_persisted *ret_found);
+                                           struct mysqld_persisted *ret_found);

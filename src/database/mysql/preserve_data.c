@@ -34,7 +34,7 @@ static int save_file_end(struct data_context *d, const char *log, const struct b
 static bool go_to_previous_file(char log[static BINLOG_PATH_SIZE])
 {
         char *dot = strrchr(log, '.');
-        unsigned long number = dot == NULL ? 0 : strtoul(dot + 1, NULL, 10);
+        unsigned long number = dot == nullptr ? 0 : strtoul(dot + 1, nullptr, 10);
 
         if (number > 1)
                 text_format(dot, BINLOG_PATH_SIZE - (size_t)(dot - log), ".%06lu", number - 1);

@@ -10,9 +10,9 @@
 static bool add_variable_to_set(struct maria_engine *m, const char *variable, struct mysqld_gtids *s)
 {
         auto_free_result MYSQL_RES *result = maria_query(m, "select @@global.%s", variable);
-        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
+        MYSQL_ROW row = result == nullptr ? nullptr : mysql_fetch_row(result);
 
-        return row != NULL && row[0] != NULL && mysqld_gtids_add_text(s, row[0]);
+        return row != nullptr && row[0] != nullptr && mysqld_gtids_add_text(s, row[0]);
 }
 
 /* A commit that began before the primary began to wait does not wait, and may not be in gtid_executed yet. */
@@ -78,7 +78,7 @@ static bool begin_new_history_if_needed(struct data_context *d)
 
         /* After a file error, data_role_enter_epoch() refuses the promotion. */
         if ((!chosen && !maria_has_run_outside(&d->settings) && !maria_has_crashed_tables(&d->settings)) ||
-            data_file_error() != NULL)
+            data_file_error() != nullptr)
                 return true;
         if (!maria_execute(&y->base,
                            "set global gtid_purged = '+" MYSQLD_HISTORY_UUID_PREFIX "%04x-%04x-%04x%08x:1'",

@@ -54,7 +54,7 @@ static void compare_with_primary(struct data_context *d)
         } else if (lacks_purged_transactions(d)) {
                 text_format(why, DATA_TEXT_SIZE,
                             "the binary log of %s lacks transactions that this replica needs", owner);
-        } else if (s->filter != NULL && s->sql_running) {
+        } else if (s->filter != nullptr && s->sql_running) {
                 text_format(
                         why, DATA_TEXT_SIZE,
                         "the replication filter %s was set on this replica, so the replica might lack some changes",

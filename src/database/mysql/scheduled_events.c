@@ -29,7 +29,7 @@ void mysqld_events_save_disabled(struct data_context *d, const char *list)
 {
         auto_free char *saved = mysqld_events_read_disabled(&d->settings);
 
-        if (strcmp(saved == NULL ? "" : saved, list) != 0)
+        if (strcmp(saved == nullptr ? "" : saved, list) != 0)
                 (void)file_replace(MARIA_PRIVATE_PATH(&d->settings, DISABLED_EVENTS_FILE), list, strlen(list),
                                    0600);
 }
@@ -39,7 +39,7 @@ static bool is_scheduler_wanted(struct data_context *d)
         struct mysqld_persisted persisted;
 
         (void)mysqld_persisted_examine(PATH_FORMAT("%s/" MYSQLD_PERSISTED_FILE, d->settings.data),
-                                       (char *[]){NULL}, false, &persisted);
+                                       (char *[]){nullptr}, false, &persisted);
         return maria_get_engine(d)->config.event_scheduler && !persisted.disables_events;
 }
 
@@ -50,8 +50,8 @@ void mysqld_events_enable(struct data_context *d, const char *disabled)
                 "select event_schema, event_name, definer, concat(hex(event_schema), '.', hex(event_name))"
                 " from information_schema.events where status not in ('ENABLED', 'DISABLED')");
 
-        for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
-                if (disabled == NULL || !text_list_contains(disabled, row[3]))
+        for (MYSQL_ROW row; result != nullptr && (row = mysql_fetch_row(result)) != nullptr;)
+                if (disabled == nullptr || !text_list_contains(disabled, row[3]))
                         maria_event_enable(d, row);
         if (is_scheduler_wanted(d) && maria_connect(d))
                 maria_events_start_scheduler(d);

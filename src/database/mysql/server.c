@@ -27,7 +27,7 @@ enum data_step_result mysqld_report_failure(struct data_context *d, const char *
 {
         struct mysqld_engine *y = mysqld_get_engine(d);
 
-        y->timed_out = y->base.sql == NULL || y->base.sql_code == ER_LOCK_WAIT_TIMEOUT ||
+        y->timed_out = y->base.sql == nullptr || y->base.sql_code == ER_LOCK_WAIT_TIMEOUT ||
                        y->base.sql_code == ERROR_LOCKED_FOR_BACKUP;
         data_set_status(d, "cannot %s: %s", action, y->base.sql_error);
         return y->timed_out ? DATA_STEP_PENDING : DATA_STEP_FAILED;
@@ -67,7 +67,7 @@ static char *preload_entry(void)
             access(SYSTEM_LIBRARY_DIR PRELOADED_LIBRARY, R_OK) == 0)
                 directory = SYSTEM_LIBRARY_DIR;
         text_format(entry, sizeof(entry), "LD_PRELOAD=%s" PRELOADED_LIBRARY " %s", directory,
-                    others != NULL ? others : "");
+                    others != nullptr ? others : "");
         return entry;
 }
 
@@ -77,7 +77,7 @@ static bool has_preloaded_library(pid_t pid)
         auto_fclose FILE *mappings = proc_open_mappings(pid);
 
         for (struct proc_mapping m; proc_next_mapping(mappings, &m);)
-                if (strstr(m.path, PRELOADED_LIBRARY) != NULL)
+                if (strstr(m.path, PRELOADED_LIBRARY) != nullptr)
                         return true;
         return false;
 }
@@ -134,7 +134,7 @@ bool mysqld_start_creation(struct data_context *d, const char *directory)
         maria_cmdline_add(&o, "--initialize");
         maria_cmdline_add(&o, "--init-file=%s", path);
         maria_get_engine(d)->account_missing = true;
-        return data_job_start_step(d, "create", o.argv, NULL) != DATA_STEP_FAILED;
+        return data_job_start_step(d, "create", o.argv, nullptr) != DATA_STEP_FAILED;
 }
 
 /* MySQL never starts on a new copy whose first start was interrupted. */

@@ -18,9 +18,9 @@ static void stop_waiting_for_replica(struct data_context *d)
 {
         static const char stop[] = "set global rpl_semi_sync_source_enabled = 0";
         struct maria_engine *m = maria_get_engine(d);
-        MYSQL *sql = m->state.semisync_enabled ? maria_open_connection(d) : NULL;
+        MYSQL *sql = m->state.semisync_enabled ? maria_open_connection(d) : nullptr;
 
-        if (sql == NULL)
+        if (sql == nullptr)
                 return;
         MYSQL_RES *replicas = find_sessions(m, "user like '" MARIA_SYNC_USER_PREFIX "%'");
         bool sent = mysql_send_query(sql, stop, strlen(stop)) == 0;
@@ -83,7 +83,7 @@ unsigned mysqld_kill_blocking_sessions(struct data_context *d)
         bool backlog = d->inspection.unresponsive || d->inspection.applied < d->inspection.received;
         bool blocked = y->timed_out && d->desired.goal == DATA_GOAL_PRIMARY;
 
-        if (!m->state.managed || (m->sql == NULL && !maria_connect(d)))
+        if (!m->state.managed || (m->sql == nullptr && !maria_connect(d)))
                 return 0;
         y->timed_out = false;
         return blocked || is_instance_locked(m) || (backlog && is_applier_waiting_for_lock(m))

@@ -51,11 +51,11 @@ static void disconnect_clients(void)
 
 int guard_sigwaitinfo(const sigset_t *signals, siginfo_t *info)
 {
-        int number = sigtimedwait(signals, info, NULL);
+        int number = sigtimedwait(signals, info, nullptr);
 
         if (shutting_down || (number != SIGTERM && number != SIGQUIT && number != SIGUSR2))
                 return number;
-        if (info != NULL && info->si_pid == getpid())
+        if (info != nullptr && info->si_pid == getpid())
                 usleep(RESPONSE_TIME_US);
         disconnect_clients();
         return number;

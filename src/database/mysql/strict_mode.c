@@ -41,7 +41,7 @@ static void begin_lockout(struct data_context *d)
 
         lockout =
                 (typeof(lockout)){.sql = maria_open_connection(d), .server = maria_get_engine(d)->state.pid};
-        if (lockout.sql != NULL &&
+        if (lockout.sql != nullptr &&
             (mysql_query(lockout.sql, "set session lock_wait_timeout = 31536000") != 0 ||
              mysql_send_query(lockout.sql, lock, strlen(lock)) != 0))
                 maria_close(&lockout.sql);
@@ -52,7 +52,7 @@ void mysqld_strict_end_lockout_if_done(struct data_context *d)
         struct maria_engine *m = maria_get_engine(d);
         char condition[64];
 
-        if (lockout.sql == NULL)
+        if (lockout.sql == nullptr)
                 return;
         text_format(condition, sizeof(condition), "id = %lu", mysql_thread_id(lockout.sql));
         if (lockout.server == m->state.pid && do_commits_need_copy(d) && has_session(m, condition))
@@ -71,9 +71,9 @@ static bool disconnect_all_clients(struct maria_engine *m)
                 "select id from information_schema.processlist where id not in (connection_id(), %lu)"
                 " and user not like 'haven:%%' and command not like 'Binlog Dump%%' and command <> 'Daemon'",
                 mysql_thread_id(lockout.sql));
-        bool good = result != NULL;
+        bool good = result != nullptr;
 
-        for (MYSQL_ROW row; good && (row = mysql_fetch_row(result)) != NULL;)
+        for (MYSQL_ROW row; good && (row = mysql_fetch_row(result)) != nullptr;)
                 good = maria_execute(m, "kill connection %s", row[0]) || m->sql_code == ER_NO_SUCH_THREAD;
         return good;
 }
@@ -85,10 +85,10 @@ bool mysqld_break_strict_deadlock(struct data_context *d)
 
         if (m->state.waiting_commits == 0)
                 return false;
-        if (lockout.sql == NULL && data_now_ms() >= m->last_ack_at + STUCK_COMMIT_THRESHOLD_MS &&
+        if (lockout.sql == nullptr && data_now_ms() >= m->last_ack_at + STUCK_COMMIT_THRESHOLD_MS &&
             do_commits_need_copy(d))
                 begin_lockout(d);
-        if (lockout.sql == NULL)
+        if (lockout.sql == nullptr)
                 return false;
         text_format(is_pending, sizeof(is_pending), "id = %lu and state like 'Waiting for %%'",
                     mysql_thread_id(lockout.sql));

@@ -25,7 +25,8 @@ static void scan_file(void *user, int directory, const char *database, const cha
         struct table_scan *s = user;
         const char *extension = strrchr(file, '.'), *id = strrchr(file, '_');
 
-        if (extension == NULL || strcmp(extension, ".sdi") != 0 || id == NULL || is_log_table(database, file))
+        if (extension == nullptr || strcmp(extension, ".sdi") != 0 || id == nullptr ||
+            is_log_table(database, file))
                 return;
         if (s->tables->on_disk++ < NAMES_LISTED_MAX)
                 s->used += text_format(s->names + s->used, s->size - s->used, "%s%s.%.*s",

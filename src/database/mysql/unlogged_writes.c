@@ -17,10 +17,10 @@
 static bool query_value(struct maria_engine *m, const char *sql, char ret[static MYSQLD_UNLOGGED_VALUE_SIZE])
 {
         auto_free_result MYSQL_RES *result = maria_query(m, "%s", sql);
-        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
+        MYSQL_ROW row = result == nullptr ? nullptr : mysql_fetch_row(result);
 
-        text_copy(ret, MYSQLD_UNLOGGED_VALUE_SIZE, row != NULL && row[0] != NULL ? row[0] : "");
-        return result != NULL;
+        text_copy(ret, MYSQLD_UNLOGGED_VALUE_SIZE, row != nullptr && row[0] != nullptr ? row[0] : "");
+        return result != nullptr;
 }
 
 /* Finds the GTID for the last statement that has set sql_log_bin, unless that has been dealt with. The digest does not
@@ -107,7 +107,7 @@ void mysqld_detect_unlogged_writes(struct data_context *d)
         uint64_t begin = data_now_ms();
 
         /* A global read lock would block the new GTID. */
-        if (begin < u->check_due || maria_get_engine(d)->lock_conn != NULL)
+        if (begin < u->check_due || maria_get_engine(d)->lock_conn != nullptr)
                 return;
         look_for_statement(d);
         if (u->gtid[0] != '\0')

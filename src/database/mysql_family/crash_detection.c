@@ -82,7 +82,7 @@ static bool find_previous_boot_markers(const struct data_settings *s, bool remov
         auto_closedir DIR *dir = opendir(path);
         bool found = false;
 
-        if (dir == NULL)
+        if (dir == nullptr)
                 return data_file_note_error(path, -errno);
         format_running_marker(current);
         for (const struct dirent *e; (e = directory_next(dir));) {

@@ -34,13 +34,13 @@ static bool has_tables(const char *directory, const char *name)
         for (const struct dirent *e; (e = directory_next(dir));)
                 if (e->d_name[0] != '.' && strcmp(e->d_name, "db.opt") != 0)
                         return true;
-        return dir == NULL; /* Assume that an unreadable directory has tables. */
+        return dir == nullptr; /* Assume that an unreadable directory has tables. */
 }
 
 bool maria_is_database_entry(const char *name)
 {
         return !TEXT_IS_ONE_OF(name, ".", "..", MARIA_PRIVATE_DIR, "lost+found") &&
-               (maria_flavor.is_node_file == NULL || !maria_flavor.is_node_file(name));
+               (maria_flavor.is_node_file == nullptr || !maria_flavor.is_node_file(name));
 }
 
 enum maria_datadir_state maria_classify_datadir(const struct data_settings *s,
@@ -56,7 +56,7 @@ enum maria_datadir_state maria_classify_datadir(const struct data_settings *s,
                 return MARIA_DATADIR_UNREADABLE;
         }
         auto_closedir DIR *dir = opendir(s->data);
-        if (dir == NULL) {
+        if (dir == nullptr) {
                 text_format(why, DATA_TEXT_SIZE, "cannot read the data directory %s: %s%s%s", s->data,
                             strerror(errno), errno == EACCES ? "; it must be owned by user " : "",
                             errno == EACCES ? s->user : "");
@@ -120,10 +120,10 @@ char *maria_create_tmpdir(const struct data_settings *s, char text[static MARIA_
         const char *slash = strrchr(s->memory, '/');
 
         /* MariaDB treats a colon as a separator between directories. */
-        if (!maria_flavor.needs_own_tmpdir || slash == NULL || strchr(s->memory, ':') != NULL)
-                return NULL;
+        if (!maria_flavor.needs_own_tmpdir || slash == nullptr || strchr(s->memory, ':') != nullptr)
+                return nullptr;
         text_format(text, MARIA_TMPDIR_SIZE, "%s%.*s/tmp", name, (int)(slash - s->memory), s->memory);
-        return mkdir(text + strlen(name), 0700) == 0 || errno == EEXIST ? text : NULL;
+        return mkdir(text + strlen(name), 0700) == 0 || errno == EEXIST ? text : nullptr;
 }
 
 /* Creates or empties MARIA_PRIVATE_DIR/new. The database is built there, so that an interrupted attempt is
@@ -142,11 +142,11 @@ static int prepare_staging_directory(const struct data_settings *s, char path[st
  * name server is unreachable. */
 bool maria_start_creation(struct data_context *d, const char *directory)
 {
-        static const char *const names[] = {"mariadb-install-db", "mysql_install_db", NULL};
+        static const char *const names[] = {"mariadb-install-db", "mysql_install_db", nullptr};
         const struct maria_engine *m = maria_get_engine(d);
         char program[DATA_PATH_SIZE], why[DATA_TEXT_SIZE], file[DATA_PATH_SIZE + 32],
                 data[DATA_PATH_SIZE + 64], user[64];
-        char *argv[] = {program, file, data, "--skip-test-db", user, "--force", NULL};
+        char *argv[] = {program, file, data, "--skip-test-db", user, "--force", nullptr};
         char tmpdir[MARIA_TMPDIR_SIZE];
 
         if (!maria_find_program(&d->settings, names, program, why))
@@ -158,7 +158,7 @@ bool maria_start_creation(struct data_context *d, const char *directory)
                 text_copy(file, sizeof(file), "--no-defaults");
         text_format(data, sizeof(data), "--datadir=%s", directory);
         text_format(user, sizeof(user), "--auth-root-socket-user=%s", d->settings.user);
-        char *environment[] = {maria_create_tmpdir(&d->settings, tmpdir), NULL};
+        char *environment[] = {maria_create_tmpdir(&d->settings, tmpdir), nullptr};
         return data_job_start_step(d, "create", argv, environment) != DATA_STEP_FAILED;
 }
 

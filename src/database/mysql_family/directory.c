@@ -36,14 +36,14 @@ static bool exclude_logs;
 static bool is_replication_log(const char *name)
 {
         const char *dot = strrchr(name, '.');
-        size_t digits = dot == NULL ? 0 : strspn(dot + 1, "0123456789");
+        size_t digits = dot == nullptr ? 0 : strspn(dot + 1, "0123456789");
 
         return digits >= 6 && dot[digits + 1] == '\0' && !text_starts_with(name, "aria_log.");
 }
 
 static int add_entry_size(const char *path, const struct stat *st, int type, struct FTW *where)
 {
-        if (where->level == 1 && excluded_name != NULL && strcmp(path + where->base, excluded_name) == 0)
+        if (where->level == 1 && excluded_name != nullptr && strcmp(path + where->base, excluded_name) == 0)
                 return FTW_SKIP_SUBTREE;
         if (type == FTW_F && !(exclude_logs && where->level == 1 && is_replication_log(path + where->base)))
                 total_bytes += (uint64_t)st->st_blocks * 512;
@@ -77,7 +77,7 @@ const char *maria_split_path(const char *path, char *ret_directory, size_t size)
 int maria_visit_table_files(const char *data, maria_visit_fn *visit, void *user)
 {
         auto_closedir DIR *top = opendir(data);
-        int r = top == NULL ? -errno : 0;
+        int r = top == nullptr ? -errno : 0;
 
         for (const struct dirent *db; (db = directory_next(top));) {
                 if (strchr(".#", db->d_name[0]) ||
@@ -85,9 +85,9 @@ int maria_visit_table_files(const char *data, maria_visit_fn *visit, void *user)
                         continue;
                 auto_closedir DIR *dir = opendir(PATH_FORMAT("%s/%s", data, db->d_name));
                 /* The data directory also contains plain files, and a database may be dropped during the scan. */
-                if (dir == NULL && errno != ENOENT && errno != ENOTDIR)
+                if (dir == nullptr && errno != ENOENT && errno != ENOTDIR)
                         r = -errno;
-                for (const struct dirent *e; dir != NULL && (e = directory_next(dir));)
+                for (const struct dirent *e; dir != nullptr && (e = directory_next(dir));)
                         if (e->d_name[0] != '#')
                                 visit(user, dirfd(dir), db->d_name, e->d_name);
         }

@@ -16,9 +16,9 @@ void maria_count_disk_full_threads(struct data_context *d)
         if (!m->disk_was_full)
                 return;
         auto_free_result MYSQL_RES *result = maria_query(m, "%s", maria_flavor.disk_full_sql);
-        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
-        bool has_space = !data_disk_is_nearly_full(d->settings.data, NULL, false);
-        if (row != NULL && row[0] != NULL) {
+        MYSQL_ROW row = result == nullptr ? nullptr : mysql_fetch_row(result);
+        bool has_space = !data_disk_is_nearly_full(d->settings.data, nullptr, false);
+        if (row != nullptr && row[0] != nullptr) {
                 m->state.disk_full_threads = (uint32_t)atoi(row[0]);
                 if (m->state.disk_full_threads > 0)
                         m->pid_that_lacked_space = m->state.pid;
@@ -33,7 +33,7 @@ bool maria_handle_disk_full_at_start(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
 
-        if (data_disk_is_nearly_full(d->settings.data, NULL, false)) {
+        if (data_disk_is_nearly_full(d->settings.data, nullptr, false)) {
                 m->disk_full_at_start = true;
                 data_set_status(
                         d,

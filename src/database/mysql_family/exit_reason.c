@@ -13,7 +13,7 @@ static const char *extract_error_message(const char *line)
 {
         const char *at = strstr(line, "[ERROR] ");
 
-        return at == NULL ? NULL : at + strlen("[ERROR] ");
+        return at == nullptr ? nullptr : at + strlen("[ERROR] ");
 }
 
 static const struct {
@@ -38,8 +38,8 @@ static void explain_error(struct data_context *d, const char *message, const cha
         char means[DATA_TEXT_SIZE] = "";
 
         for (size_t i = 0; i < ARRAY_SIZE(known_errors) && means[0] == '\0'; i++)
-                if (strcasestr(message, known_errors[i].pattern) != NULL) {
-                        if (strstr(known_errors[i].explanation, "%u") != NULL)
+                if (strcasestr(message, known_errors[i].pattern) != nullptr) {
+                        if (strstr(known_errors[i].explanation, "%u") != nullptr)
                                 text_format(
                                         means, sizeof(means),
                                         "port %u is in use; stop the program that uses it, or configure another port",
@@ -60,30 +60,30 @@ void maria_explain_exit(struct data_context *d, char why[static DATA_TEXT_SIZE])
         char line[1024], first[DATA_TEXT_SIZE] = "", last[DATA_TEXT_SIZE] = "";
         FILE *file = fopen(log, "re");
 
-        if (file != NULL) {
+        if (file != nullptr) {
                 /* In the log file that haven has set up, read from the offset at which this start began. In
                  * the server's own error log, that offset is unknown, so read the last 16 kB. */
                 if (fseeko(file, log == m->log_path ? d->server.log_start : -16384,
                            log == m->log_path ? SEEK_SET : SEEK_END) == -1)
                         (void)fseek(file, 0, SEEK_SET);
-                while (fgets(line, sizeof(line), file) != NULL) {
+                while (fgets(line, sizeof(line), file) != nullptr) {
                         const char *error_text = extract_error_message(line);
 
                         line[strcspn(line, "\r\n")] = '\0';
                         text_copy(last, sizeof(last), line);
                         /* The lines before this one belong to an earlier start. */
-                        if (strstr(line, " as process ") != NULL) {
+                        if (strstr(line, " as process ") != nullptr) {
                                 first[0] = '\0';
                                 m->damaged = m->keep_unacked = false;
                         }
-                        if (error_text != NULL && first[0] == '\0')
+                        if (error_text != nullptr && first[0] == '\0')
                                 text_copy(first, sizeof(first), error_text);
                         /* Crash recovery failed, because the unacknowledged transactions include a statement
                          * that cannot be rolled back. The next start must keep them. */
-                        if (strstr(line, "Cannot trim the binary log") != NULL ||
-                            strstr(line, "Cannot truncate the binary log") != NULL)
+                        if (strstr(line, "Cannot trim the binary log") != nullptr ||
+                            strstr(line, "Cannot truncate the binary log") != nullptr)
                                 m->keep_unacked = true;
-                        if (strcasestr(line, "InnoDB") != NULL && strcasestr(line, "corrupt") != NULL)
+                        if (strcasestr(line, "InnoDB") != nullptr && strcasestr(line, "corrupt") != nullptr)
                                 m->damaged = true;
                 }
                 fclose(file);

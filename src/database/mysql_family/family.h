@@ -31,13 +31,13 @@
 #define MARIA_CLONE_REQUEST_LOCK_PREFIX "haven:clone:"
 #define MARIA_RELAY_LOG_NAME            "haven-relay" /* Base name of the relay log. */
 #define MARIA_HISTORY_FILE              "history"     /* In MARIA_PRIVATE_DIR; see replication/history.c. */
-#define MARIA_LOCAL_GTIDS_FILE          "local-gtids" /* In MARIA_PRIVATE_DIR; see replication/local_gtids.c. */
-#define MARIA_LAST_RUN_FILE             "last-run"    /* In MARIA_PRIVATE_DIR; see outside_run.c. */
-#define MARIA_STOPPED_MARKER            "stopped"     /* In MARIA_PRIVATE_DIR; see crash_detection.c. */
-#define MARIA_RESTORED_MARKER           "restored"    /* Likewise. */
-#define MARIA_USER_SIZE                 64
-#define MARIA_HOST_SIZE                 256
-#define MARIA_PATH_SIZE                 (DATA_PATH_SIZE + 300)
+#define MARIA_LOCAL_GTIDS_FILE "local-gtids" /* In MARIA_PRIVATE_DIR; see replication/local_gtids.c. */
+#define MARIA_LAST_RUN_FILE    "last-run"    /* In MARIA_PRIVATE_DIR; see outside_run.c. */
+#define MARIA_STOPPED_MARKER   "stopped"     /* In MARIA_PRIVATE_DIR; see crash_detection.c. */
+#define MARIA_RESTORED_MARKER  "restored"    /* Likewise. */
+#define MARIA_USER_SIZE        64
+#define MARIA_HOST_SIZE        256
+#define MARIA_PATH_SIZE        (DATA_PATH_SIZE + 300)
 
 /* Buffer size for a recovery ID. A server gets a new recovery ID when it is promoted with crashed or restored
  * data, and a replica with a different ID must take a new copy (crash_detection.c). The ID is "" if the data

@@ -33,7 +33,7 @@
 
 pid_t maria_find_data_lock_holder(const char *data, bool *ret_hidden)
 {
-        for (const char *const *file = maria_flavor.locked_files; *file != NULL; file++) {
+        for (const char *const *file = maria_flavor.locked_files; *file != nullptr; file++) {
                 struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
 
                 auto_close int fd = open(PATH_FORMAT("%s/%s", data, *file), O_RDWR | O_CLOEXEC);
@@ -53,28 +53,28 @@ static const char *find_process_argument(pid_t pid, const char *prefix)
         static char rest[PATH_MAX];
         auto_free char **arguments = proc_read_arguments(pid);
 
-        for (char **word = arguments; word != NULL && *word != NULL; word++)
+        for (char **word = arguments; word != nullptr && *word != nullptr; word++)
                 if (text_starts_with(*word, prefix)) {
                         text_copy(rest, sizeof(rest), *word + strlen(prefix));
                         return rest;
                 }
-        return NULL;
+        return nullptr;
 }
 
 static bool process_has_argument(pid_t pid, const char *argument)
 {
         const char *rest = find_process_argument(pid, argument);
 
-        return rest != NULL && rest[0] == '\0';
+        return rest != nullptr && rest[0] == '\0';
 }
 
 /* A running server keeps the socket that it was started with. */
 static void locate_socket(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        const char *path = m->state.pid > 0 ? find_process_argument(m->state.pid, "--socket=") : NULL;
+        const char *path = m->state.pid > 0 ? find_process_argument(m->state.pid, "--socket=") : nullptr;
 
-        if (path != NULL && path[0] == '/')
+        if (path != nullptr && path[0] == '/')
                 text_copy(m->config.socket, sizeof(m->config.socket), path);
         else
                 (void)maria_config_update_socket(&d->settings, &m->config);
@@ -96,9 +96,9 @@ static bool query_semisync_status(struct maria_engine *m)
         auto_free_result MYSQL_RES *result =
                 maria_query(m, "show global status like 'Rpl_semi_sync_%s_%%'", maria_flavor.source);
 
-        for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;) {
+        for (MYSQL_ROW row; result != nullptr && (row = mysql_fetch_row(result)) != nullptr;) {
                 const char *name = row[0] + strlen("Rpl_semi_sync__") + strlen(maria_flavor.source);
-                uint64_t value = strtoull(row[1], NULL, 10);
+                uint64_t value = strtoull(row[1], nullptr, 10);
 
                 if (strcmp(name, "status") == 0) {
                         now->semisync_timed_out = now->semisync_enabled && strcmp(row[1], "ON") != 0;
@@ -113,7 +113,7 @@ static bool query_semisync_status(struct maria_engine *m)
                 else if (strcmp(name, "no_tx") == 0)
                         now->unacked_commits = value;
         }
-        return result != NULL;
+        return result != nullptr;
 }
 
 /* Records the time at which a replica's replication connection got a new ID. Status queries that were sent to
@@ -137,7 +137,7 @@ static bool query_replicas(struct data_context *d, uint32_t *ret_confirm_threads
         uint8_t node;
 
         *ret_confirm_threads = 0;
-        for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;) {
+        for (MYSQL_ROW row; result != nullptr && (row = mysql_fetch_row(result)) != nullptr;) {
                 bool runs = strcmp(row[0], "runs") == 0;
 
                 d->observed.long_write |= strcmp(row[0], "write") == 0;
@@ -153,7 +153,7 @@ static bool query_replicas(struct data_context *d, uint32_t *ret_confirm_threads
                         *(runs ? &m->state.semisync_nodes : &m->state.unlocked_nodes) |= UINT64_C(1) << node;
                         *ret_confirm_threads += runs;
                         if (runs)
-                                record_connection_id(&m->peer[node], strtoull(row[2], NULL, 10));
+                                record_connection_id(&m->peer[node], strtoull(row[2], nullptr, 10));
                 } else if ((node = maria_node_of_account(&d->settings, row[1], MARIA_ASYNC_USER_PREFIX)) !=
                                    DATA_NO_NODE &&
                            runs) {
@@ -162,13 +162,14 @@ static bool query_replicas(struct data_context *d, uint32_t *ret_confirm_threads
         }
         m->state.has_external_semisync =
                 m->state.semisync_clients > *ret_confirm_threads && dump_threads > *ret_confirm_threads;
-        for (node = 0; result != NULL && maria_flavor.serve_copies != NULL && node < DATA_NODES_MAX; node++) {
+        for (node = 0; result != nullptr && maria_flavor.serve_copies != nullptr && node < DATA_NODES_MAX;
+             node++) {
                 if (d->settings.node[node].name[0] == '\0' || node == d->settings.self)
                         continue;
                 if (maria_is_user_lock_held(m, MARIA_CLONE_REQUEST_LOCK_PREFIX, d->settings.node[node].name))
                         m->state.clone_requests |= UINT64_C(1) << node;
         }
-        return result != NULL;
+        return result != nullptr;
 }
 
 static const char *find_replication_filter(MYSQL_RES *result, MYSQL_ROW row)
@@ -182,7 +183,7 @@ static const char *find_replication_filter(MYSQL_RES *result, MYSQL_ROW row)
         for (size_t i = 0; i < ARRAY_SIZE(filters); i++)
                 if (maria_column_value(result, row, filters[i])[0] != '\0')
                         return filters[i];
-        return NULL;
+        return nullptr;
 }
 
 /* Returns the column whose name is `word`, which depends on the flavor, followed by `rest`. */
@@ -210,7 +211,7 @@ void maria_parse_replica_status(MYSQL_RES *result, MYSQL_ROW row, struct maria_s
         s->io_connected = strcasecmp(io, "Yes") == 0;
         s->sql_running = strcasecmp(flavored_column(result, row, replica, "SQL_Running"), "Yes") == 0;
         s->drained = strstr(flavored_column(result, row, replica, "SQL_Running_State"),
-                            "has read all relay log") != NULL;
+                            "has read all relay log") != nullptr;
         s->io_error = (unsigned)maria_column_int(result, row, "Last_IO_Errno");
         s->sql_error = (unsigned)maria_column_int(result, row, "Last_SQL_Errno");
         text_copy(s->io_error_text, sizeof(s->io_error_text),
@@ -220,7 +221,7 @@ void maria_parse_replica_status(MYSQL_RES *result, MYSQL_ROW row, struct maria_s
         text_sanitize(s->io_error_text);
         text_sanitize(s->sql_error_text);
         text_copy(s->relay_file, sizeof(s->relay_file), maria_column_value(result, row, "Relay_Log_File"));
-        s->relay_offset = strtoull(maria_column_value(result, row, "Relay_Log_Pos"), NULL, 10);
+        s->relay_offset = strtoull(maria_column_value(result, row, "Relay_Log_Pos"), nullptr, 10);
         s->filter = find_replication_filter(result, row);
         s->behind_seconds = (uint32_t)atoi(flavored_column(result, row, "Seconds_Behind", source));
         s->delay = (uint32_t)maria_column_int(result, row, "SQL_Delay");
@@ -312,7 +313,7 @@ static void warn_if_commits_are_locked(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
 
-        if (m->lock_conn == NULL && d->previous.role == DATA_ROLE_PRIMARY &&
+        if (m->lock_conn == nullptr && d->previous.role == DATA_ROLE_PRIMARY &&
             gtid_set_sequence_sum(&m->state.current_pos) == d->previous.position &&
             maria_query_has_row(m, "select 1 from information_schema.processlist where state in (%s) limit 1",
                                 maria_flavor.global_lock_states))
@@ -358,7 +359,7 @@ static void inspect_stopped_server(struct data_context *d)
         if (m->on_disk_read)
                 return;
         maria_read_on_disk_state(d);
-        m->on_disk_read = data_file_error() == NULL;
+        m->on_disk_read = data_file_error() == nullptr;
         if (m->on_disk_read)
                 maria_record_clean_stop(d);
 }
@@ -497,7 +498,7 @@ void maria_inspect(struct data_context *d)
                 m->state.pid = d->server.pid != 0 ? d->server.pid : find_lingering_server(d);
         if (m->state.pid <= 0 && !m->state.in_other_namespace && maria_flavor.may_lose_locks)
                 m->state.pid = find_server_by_pid_file(&d->settings);
-        if (m->state.pid <= 0 || m->sql == NULL)
+        if (m->state.pid <= 0 || m->sql == nullptr)
                 locate_socket(d);
         watch_server_exit(d);
         maria_log_names_observe(d);
@@ -525,7 +526,7 @@ void maria_inspect(struct data_context *d)
                 peers = ~UINT64_C(0);
         else if (d->desired.goal == DATA_GOAL_REPLICA && d->desired.owner != DATA_NO_NODE)
                 peers = UINT64_C(1) << d->desired.owner;
-        if (maria_flavor.finish_inspection != NULL)
+        if (maria_flavor.finish_inspection != nullptr)
                 peers |= maria_flavor.finish_inspection(d);
         maria_poll_peers(d, peers & ~(UINT64_C(1) << d->settings.self));
         maria_readiness_check(d);

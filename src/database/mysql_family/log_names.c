@@ -27,7 +27,7 @@ static uint32_t number_of_log(const char *name, const char *base)
         const char *rest = text_skip_prefix(name, base);
         uint32_t number;
 
-        return rest != NULL && rest[0] == '.' && number_parse_u32(rest + 1, &number) ? number : 0;
+        return rest != nullptr && rest[0] == '.' && number_parse_u32(rest + 1, &number) ? number : 0;
 }
 
 /* Returns the highest number in the directory of the binary logs. Deletes the placeholders below `in_use`. */
@@ -39,7 +39,7 @@ static uint32_t scan_directory(const struct maria_config *c, uint32_t in_use)
         uint32_t highest = 0;
         struct stat st;
 
-        for (const struct dirent *e; dir != NULL && (e = directory_next(dir));) {
+        for (const struct dirent *e; dir != nullptr && (e = directory_next(dir));) {
                 uint32_t number = number_of_log(e->d_name, base);
 
                 highest = number > highest ? number : highest;

@@ -146,7 +146,7 @@ static bool rebuild_cancel(struct data_context *d)
         m->may_discard_old_data = false;
         if (!rebuild_has_begun && m->clone_reason[0] == '\0')
                 return true;
-        if (d->job.name != NULL || !maria_data_belongs_to_group(&d->settings) ||
+        if (d->job.name != nullptr || !maria_data_belongs_to_group(&d->settings) ||
             strcmp(m->clone_reason, MANUAL_REBUILD_REASON) != 0)
                 return false;
         m->needs_clone = false;

@@ -90,13 +90,13 @@ static bool has_stopped_server_run_outside(struct data_context *d)
         bool has_data = take_fingerprint(&d->settings, now);
         bool known = data_file_read(MARIA_PRIVATE_PATH(&d->settings, MARIA_LAST_RUN_FILE), saved,
                                     sizeof(saved) - 1) > 0;
-        if (data_file_error() != NULL)
+        if (data_file_error() != nullptr)
                 return false;
         m->last_run.pid = 0;
         if (!has_data || strcmp(saved, now) == 0)
                 return false;
         if (known && !own_server_exited && !(is_open(saved) && !is_open(now) && was_last_shutdown_managed(d)))
-                return data_file_error() == NULL;
+                return data_file_error() == nullptr;
         save_fingerprint(&d->settings, now);
         return false;
 }
@@ -151,7 +151,7 @@ void maria_detect_outside_run(struct data_context *d)
                                        ? is_server_running_outside(d)
                                        : has_stopped_server_run_outside(d);
         bool marked = maria_has_run_outside(&d->settings);
-        if (data_file_error() != NULL)
+        if (data_file_error() != nullptr)
                 return;
         m->tables_differ |= marked;
         if (!m->last_run.outside)

@@ -77,7 +77,7 @@ static enum data_step_result clone_if_needed(struct data_context *d, bool has_pr
         enum maria_datadir_state is = maria_classify_datadir(&d->settings, why);
 
         if (maria_get_engine(d)->needs_clone)
-                return maria_clone_from_primary(d, NULL);
+                return maria_clone_from_primary(d, nullptr);
         /* The job was started while this node was the primary, for example to send a copy of the data. */
         if (data_job_is_running(d)) {
                 data_job_terminate(d);
@@ -97,7 +97,7 @@ static enum data_step_result clone_if_needed(struct data_context *d, bool has_pr
                 return maria_clone_from_primary(
                         d, is == MARIA_DATADIR_HAS_DATA
                                    ? "the data on this node is not a copy of this group's database"
-                                   : NULL);
+                                   : nullptr);
         if (is == MARIA_DATADIR_EMPTY) {
                 data_set_status(
                         d,
@@ -132,7 +132,7 @@ enum data_step_result maria_start_as_replica(struct data_context *d)
         /* The server has just been demoted, and haven-data still holds the global read lock. Keep that lock
          * until another node is the primary, because clients may still reach this server. The lock must be
          * released then, because it prevents setting up replication. */
-        if (m->lock_conn != NULL && !data_should_replicate_from_peer(d)) {
+        if (m->lock_conn != nullptr && !data_should_replicate_from_peer(d)) {
                 m->unlock_started_at = 0;
                 return maria_run_without_primary(d);
         }

@@ -17,7 +17,7 @@ void maria_events_copy_status(struct data_context *d, MYSQL_RES *result)
         struct maria_engine *m = maria_get_engine(d);
         char database[IDENTIFIER_SIZE * 2], name[IDENTIFIER_SIZE * 2];
 
-        for (MYSQL_ROW row; m->sql != NULL && (row = mysql_fetch_row(result)) != NULL;) {
+        for (MYSQL_ROW row; m->sql != nullptr && (row = mysql_fetch_row(result)) != nullptr;) {
                 const char *status = strcmp(row[2], "ENABLED") == 0 ? "ENABLED" : "DISABLED";
 
                 if (maria_quote(row[0], '\'', database, sizeof(database)) &&
@@ -35,7 +35,7 @@ static bool quote_account(const char *account, char *to, size_t size)
         char user[IDENTIFIER_SIZE], quoted[IDENTIFIER_SIZE * 2], host[IDENTIFIER_SIZE * 2];
         const char *at = strrchr(account, '@');
 
-        if (at == NULL || (size_t)(at - account) >= sizeof(user))
+        if (at == nullptr || (size_t)(at - account) >= sizeof(user))
                 return false;
         text_format(user, sizeof(user), "%.*s", (int)(at - account), account);
         return maria_quote(user, '`', quoted, sizeof(quoted)) &&
@@ -79,7 +79,7 @@ void maria_events_enable(struct data_context *d)
                 return;
         auto_free_result MYSQL_RES *result =
                 maria_query(m, "select db, name, definer from mysql.event where status <> 'DISABLED'");
-        for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
+        for (MYSQL_ROW row; result != nullptr && (row = mysql_fetch_row(result)) != nullptr;)
                 maria_event_enable(d, row);
         maria_events_start_scheduler(d);
 }

@@ -48,7 +48,7 @@ static int write_account_init_file(struct data_context *d, char path[static DATA
 {
         text_format(path, DATA_PATH_SIZE + 32, "%s/haven.account", d->settings.data);
         FILE *file = fopen(path, "we");
-        if (file == NULL)
+        if (file == nullptr)
                 return -errno;
         fprintf(file,
                 "set session sql_log_bin = 0, sql_log_off = 1;\n"
@@ -95,7 +95,7 @@ int maria_init(struct data_context *d)
         /* Keep the client library from parsing the system's CA certificates for each connection. haven never
          * uses them. */
         setenv("SSL_CERT_FILE", "/dev/null", 1);
-        if (sodium_init() < 0 || mysql_library_init(0, NULL, NULL) != 0) {
+        if (sodium_init() < 0 || mysql_library_init(0, nullptr, nullptr) != 0) {
                 data_set_status(
                         d,
                         "cannot initialize the MariaDB client library or libsodium; check the installation of these libraries");
@@ -130,7 +130,7 @@ static void add_options_of_primary(struct data_context *d, struct maria_cmdline 
         maria_cmdline_add(o, "--rpl-semi-sync-%s-enabled=%d", maria_flavor.source,
                           d->desired.wait != 0 || d->desired.strict);
         maria_cmdline_add(o, "--read-only=0");
-        if (maria_flavor.writable_option != NULL)
+        if (maria_flavor.writable_option != nullptr)
                 maria_cmdline_add(o, "%s", maria_flavor.writable_option);
         if (maria_get_engine(d)->config.event_scheduler)
                 maria_cmdline_add(o, "--event-scheduler=ON");
@@ -141,7 +141,7 @@ enum data_step_result maria_start_server(struct data_context *d, bool keep_tail)
         struct maria_engine *m = maria_get_engine(d);
         static struct maria_cmdline o;
         char account[DATA_PATH_SIZE + 32], tmpdir[MARIA_TMPDIR_SIZE];
-        char *extra = NULL;
+        char *extra = nullptr;
         bool filtered;
 
         if (maria_has_start_failed(d)) {
@@ -161,7 +161,7 @@ enum data_step_result maria_start_server(struct data_context *d, bool keep_tail)
         enum data_step_result step = data_server_await_unit(d);
         if (step != DATA_STEP_NEXT)
                 return step;
-        if ((maria_flavor.prepare_start != NULL && !maria_flavor.prepare_start(d, &extra)) ||
+        if ((maria_flavor.prepare_start != nullptr && !maria_flavor.prepare_start(d, &extra)) ||
             !prepare_start(d, &filtered))
                 return DATA_STEP_FAILED;
         maria_flavor.build_command_line(d, &o, keep_tail || m->keep_unacked, filtered);
@@ -170,11 +170,11 @@ enum data_step_result maria_start_server(struct data_context *d, bool keep_tail)
         if (m->account_missing && write_account_init_file(d, account) == 0)
                 maria_cmdline_add(&o, "--init-file=%s", account);
         m->account_missing = false;
-        char *environment[4] = {data_unit_getenv("TMPDIR") ? NULL
+        char *environment[4] = {data_unit_getenv("TMPDIR") ? nullptr
                                                            : maria_create_tmpdir(&d->settings, tmpdir)};
-        if (maria_find_address_needing_dns(&d->settings, &m->config) != NULL)
-                environment[environment[0] != NULL] = MARIA_RESOLVER_ENV;
-        environment[(environment[0] != NULL) + (environment[1] != NULL)] = extra;
+        if (maria_find_address_needing_dns(&d->settings, &m->config) != nullptr)
+                environment[environment[0] != nullptr] = MARIA_RESOLVER_ENV;
+        environment[(environment[0] != nullptr) + (environment[1] != nullptr)] = extra;
         int r = data_server_start(d, o.argv, environment);
         if (r != 0)
                 return data_fail_step(d, "cannot run %s: %s", m->server_path, data_error_text(-r));
@@ -318,7 +318,7 @@ bool maria_stop_io_thread(struct maria_engine *m)
         auto_free_result MYSQL_RES *result =
                 maria_query(m, "select id from information_schema.processlist where command = 'Slave_IO'");
 
-        for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
+        for (MYSQL_ROW row; result != nullptr && (row = mysql_fetch_row(result)) != nullptr;)
                 if (maria_execute(m, "kill connection %s", row[0]))
                         wait_briefly_for_thread_exit(m, row[0]);
         return maria_execute(m, "stop %s io_thread", maria_flavor.replica);
@@ -330,7 +330,7 @@ unsigned maria_kill_connections(struct maria_engine *m, MYSQL_RES *connections)
 {
         unsigned n = 0;
 
-        for (MYSQL_ROW row; connections != NULL && (row = mysql_fetch_row(connections)) != NULL; n++)
+        for (MYSQL_ROW row; connections != nullptr && (row = mysql_fetch_row(connections)) != nullptr; n++)
                 maria_execute(m, "kill connection %s", row[0]);
         mysql_free_result(connections);
         return n;
@@ -345,7 +345,7 @@ unsigned maria_kill_connections(struct maria_engine *m, MYSQL_RES *connections)
 
 static unsigned long lock_connection_id(const struct maria_engine *m)
 {
-        return m->lock_conn == NULL ? 0 : mysql_thread_id(m->lock_conn);
+        return m->lock_conn == nullptr ? 0 : mysql_thread_id(m->lock_conn);
 }
 
 unsigned maria_disconnect_clients(struct maria_engine *m)
@@ -390,9 +390,9 @@ bool maria_has_commits_awaiting_ack(struct maria_engine *m)
 {
         auto_free_result MYSQL_RES *result = maria_query(
                 m, "show global status like 'Rpl_semi_sync_%s_wait_sessions'", maria_flavor.source);
-        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
+        MYSQL_ROW row = result == nullptr ? nullptr : mysql_fetch_row(result);
 
-        return row == NULL || strcmp(row[1], "0") != 0;
+        return row == nullptr || strcmp(row[1], "0") != 0;
 }
 
 /* Kills the client sessions that are waiting for the global read lock to be released. Returns true if there
@@ -404,7 +404,7 @@ static bool drain_blocked_writers(struct maria_engine *m)
                                          " and (state like 'Waiting for %%' or user = 'event_scheduler')",
                                          lock_connection_id(m));
 
-        return waiting != NULL && maria_kill_connections(m, waiting) == 0;
+        return waiting != nullptr && maria_kill_connections(m, waiting) == 0;
 }
 
 /* A session that is blocked by the global read lock wants to write, which must not happen on a replica, so
@@ -416,7 +416,7 @@ bool maria_unlock_writes(struct data_context *d)
         uint64_t begin = data_now_ms();
         bool drained;
 
-        if (m->lock_conn == NULL)
+        if (m->lock_conn == nullptr)
                 return true;
         if (m->unlock_started_at == 0)
                 m->unlock_started_at = begin;
@@ -443,7 +443,7 @@ bool maria_block_writes(struct data_context *d)
 
         if (!maria_connect(d))
                 return false;
-        if (m->lock_conn == NULL || m->writes_paused) {
+        if (m->lock_conn == nullptr || m->writes_paused) {
                 kill_long_statements(m);
                 if ((d->suspension != DATA_SUSPENDING && !maria_execute(m, "set global read_only = 1")) ||
                     !maria_lock_writes(d)) {
@@ -464,7 +464,7 @@ static bool end_primary_duties(struct maria_engine *m)
         maria_execute(m, "set global event_scheduler = off");
         maria_disconnect_clients(m);
         maria_disable_semisync(m);
-        return m->sql != NULL;
+        return m->sql != nullptr;
 }
 
 /* If commits keep waiting for an acknowledgment that no replica will send, the only safe way to end them is
@@ -529,6 +529,6 @@ void maria_cmdline_add(struct maria_cmdline *o, const char *format, ...)
         if (o->argc == MARIA_CMDLINE_ARGS_MAX || n < 0 || (size_t)n >= capacity)
                 abort();
         o->argv[o->argc++] = o->text + o->used;
-        o->argv[o->argc] = NULL;
+        o->argv[o->argc] = nullptr;
         o->used += (size_t)n + 1;
 }

@@ -14,7 +14,7 @@ static bool is_socket_error(MYSQL *sql, int number)
         char text[16];
 
         text_format(text, sizeof(text), "(%d)", number);
-        return mysql_errno(sql) == CR_CONNECTION_ERROR && strstr(mysql_error(sql), text) != NULL;
+        return mysql_errno(sql) == CR_CONNECTION_ERROR && strstr(mysql_error(sql), text) != nullptr;
 }
 
 /* Returns true if the last error of `sql` shows that the server cannot serve clients. */
@@ -35,12 +35,12 @@ static bool is_server_failure(struct data_context *d, MYSQL *sql)
 
 bool maria_probe_server(struct data_context *d, char error[static DATA_WARNING_SIZE])
 {
-        MYSQL *sql = mysql_init(NULL);
+        MYSQL *sql = mysql_init(nullptr);
 
-        if (sql == NULL)
+        if (sql == nullptr)
                 return true;
-        if (mysql_real_connect(sql, NULL, d->settings.user, NULL, NULL, 0, maria_get_engine(d)->config.socket,
-                               0) != NULL &&
+        if (mysql_real_connect(sql, nullptr, d->settings.user, nullptr, nullptr, 0,
+                               maria_get_engine(d)->config.socket, 0) != nullptr &&
             mysql_query(sql, maria_flavor.probe_sql) == 0)
                 mysql_free_result(mysql_store_result(sql));
         bool again = is_socket_error(sql, EAGAIN);
@@ -103,7 +103,7 @@ unsigned maria_kill_blocking_sessions(struct data_context *d)
         struct maria_engine *m = maria_get_engine(d);
         bool backlog = d->inspection.unresponsive || d->inspection.applied < d->inspection.received;
 
-        if (!m->state.managed || m->lock_conn != NULL || (m->sql == NULL && !maria_connect(d)))
+        if (!m->state.managed || m->lock_conn != nullptr || (m->sql == nullptr && !maria_connect(d)))
                 return 0;
         return (backlog && is_replication_waiting_for_lock(m)) || are_writes_locked(m)
                        ? maria_disconnect_clients(m)

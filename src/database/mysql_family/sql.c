@@ -14,9 +14,9 @@
 
 void maria_close(MYSQL **sql)
 {
-        if (*sql != NULL)
+        if (*sql != nullptr)
                 mysql_close(*sql);
-        *sql = NULL;
+        *sql = nullptr;
 }
 
 static void record_error(struct maria_engine *m, MYSQL *sql)
@@ -33,16 +33,17 @@ MYSQL *maria_open_connection(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
         unsigned seconds = DATA_TIMEOUT_MS / 1000, off = 0;
-        MYSQL *sql = mysql_init(NULL);
+        MYSQL *sql = mysql_init(nullptr);
 
-        if (sql == NULL)
-                return NULL;
+        if (sql == nullptr)
+                return nullptr;
         mysql_options(sql, MYSQL_OPT_CONNECT_TIMEOUT, &seconds);
         mysql_options(sql, MYSQL_OPT_READ_TIMEOUT, &seconds);
         mysql_options(sql, MYSQL_OPT_WRITE_TIMEOUT, &seconds);
         mysql_options(sql, MYSQL_OPT_LOCAL_INFILE, &off);
         mysql_options(sql, MYSQL_SET_CHARSET_NAME, "utf8mb4");
-        if (mysql_real_connect(sql, NULL, d->settings.user, NULL, NULL, 0, m->config.socket, 0) != NULL &&
+        if (mysql_real_connect(sql, nullptr, d->settings.user, nullptr, nullptr, 0, m->config.socket, 0) !=
+                    nullptr &&
             mysql_query(sql, maria_flavor.local_session_sql) == 0 &&
             mysql_query(sql, "set session min_examined_row_limit = 4294967295") ==
                     0 && /* For the slow log. */
@@ -50,22 +51,22 @@ MYSQL *maria_open_connection(struct data_context *d)
                 return sql;
         record_error(m, sql);
         mysql_close(sql);
-        return NULL;
+        return nullptr;
 }
 
 bool maria_connect(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
 
-        if (m->sql != NULL && mysql_ping(m->sql) == 0)
+        if (m->sql != nullptr && mysql_ping(m->sql) == 0)
                 return true;
         maria_close(&m->sql);
         m->sql = maria_open_connection(d);
-        if (m->sql == NULL && (m->sql_code < CR_MIN_ERROR || m->sql_code > CR_MAX_ERROR)) {
+        if (m->sql == nullptr && (m->sql_code < CR_MIN_ERROR || m->sql_code > CR_MAX_ERROR)) {
                 m->sql = m->spare_conn;
-                m->spare_conn = NULL;
+                m->spare_conn = nullptr;
         }
-        return m->sql != NULL;
+        return m->sql != nullptr;
 }
 
 /* A primary keeps a spare connection, because haven-data closes its main connection after one slow response
@@ -86,9 +87,9 @@ void maria_maintain_spare_connection(struct data_context *d)
         if (!m->state.responsive || d->desired.goal != DATA_GOAL_PRIMARY || now < m->next_spare_check)
                 return;
         m->next_spare_check = now + SPARE_CONN_CHECK_INTERVAL_MS;
-        if (m->spare_conn == NULL)
+        if (m->spare_conn == nullptr)
                 m->spare_conn = maria_open_connection(d);
-        if (m->spare_conn != NULL && mysql_query(m->spare_conn, "set session wait_timeout = 86400") != 0)
+        if (m->spare_conn != nullptr && mysql_query(m->spare_conn, "set session wait_timeout = 86400") != 0)
                 maria_close(&m->spare_conn);
 }
 
@@ -96,10 +97,10 @@ bool maria_lock_writes(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
 
-        if (m->lock_conn != NULL)
+        if (m->lock_conn != nullptr)
                 return true;
         m->lock_conn = maria_open_connection(d);
-        if (m->lock_conn == NULL)
+        if (m->lock_conn == nullptr)
                 return false;
         if (mysql_query(m->lock_conn, "flush tables with read lock") == 0)
                 return true;
@@ -115,13 +116,13 @@ void maria_close_lock_connection(struct maria_engine *m)
         m->writes_paused = false;
 }
 
-static bool __attribute__((format(printf, 2, 0)))
-send_statement(struct maria_engine *m, const char *format, va_list args)
+static bool __attribute__((format(printf, 2, 0))) send_statement(struct maria_engine *m, const char *format,
+                                                                 va_list args)
 {
         char text[QUERY_SIZE_MAX];
         int n = vsnprintf(text, sizeof(text), format, args);
 
-        if (m->sql == NULL || n < 0 || (size_t)n >= sizeof(text)) {
+        if (m->sql == nullptr || n < 0 || (size_t)n >= sizeof(text)) {
                 m->sql_code = CR_SERVER_GONE_ERROR;
                 text_copy(m->sql_error, sizeof(m->sql_error), "not connected to the server");
                 return false;
@@ -148,13 +149,13 @@ bool maria_execute(struct maria_engine *m, const char *format, ...)
         return done;
 }
 
-static MYSQL_RES *__attribute__((format(printf, 2, 0)))
-run_query(struct maria_engine *m, const char *format, va_list args)
+static MYSQL_RES *__attribute__((format(printf, 2, 0))) run_query(struct maria_engine *m, const char *format,
+                                                                  va_list args)
 {
         if (!send_statement(m, format, args))
-                return NULL;
+                return nullptr;
         MYSQL_RES *result = mysql_store_result(m->sql);
-        if (result == NULL) {
+        if (result == nullptr) {
                 record_error(m, m->sql);
                 maria_close(&m->sql);
         }
@@ -178,12 +179,12 @@ MYSQL_RES *maria_query_unbuffered(struct maria_engine *m, const char *format, ..
         va_start(args, format);
         bool done = send_statement(m, format, args);
         va_end(args);
-        return done ? mysql_use_result(m->sql) : NULL;
+        return done ? mysql_use_result(m->sql) : nullptr;
 }
 
 bool maria_finish_unbuffered(struct maria_engine *m, MYSQL_RES *result)
 {
-        if (result == NULL)
+        if (result == nullptr)
                 return false;
         bool complete = mysql_errno(m->sql) == 0;
         if (!complete)
@@ -201,10 +202,10 @@ bool maria_query_string(struct maria_engine *m, char *ret_text, size_t size, con
         va_start(args, format);
         auto_free_result MYSQL_RES *result = run_query(m, format, args);
         va_end(args);
-        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
-        if (row != NULL)
-                text_copy(ret_text, size, row[0] == NULL ? "" : row[0]);
-        return row != NULL;
+        MYSQL_ROW row = result == nullptr ? nullptr : mysql_fetch_row(result);
+        if (row != nullptr)
+                text_copy(ret_text, size, row[0] == nullptr ? "" : row[0]);
+        return row != nullptr;
 }
 
 bool maria_query_has_row(struct maria_engine *m, const char *format, ...)
@@ -214,7 +215,7 @@ bool maria_query_has_row(struct maria_engine *m, const char *format, ...)
         va_start(args, format);
         auto_free_result MYSQL_RES *result = run_query(m, format, args);
         va_end(args);
-        return result != NULL && mysql_fetch_row(result) != NULL;
+        return result != nullptr && mysql_fetch_row(result) != nullptr;
 }
 
 bool maria_is_user_lock_held(struct maria_engine *m, const char *prefix, const char *node)
@@ -246,7 +247,7 @@ const char *maria_column_value(MYSQL_RES *result, MYSQL_ROW row, const char *nam
 
         for (unsigned i = 0; i < mysql_num_fields(result); i++)
                 if (strcasecmp(field[i].name, name) == 0)
-                        return row[i] == NULL ? "" : row[i];
+                        return row[i] == nullptr ? "" : row[i];
         return "";
 }
 

@@ -20,7 +20,7 @@ static void resolve_path(const char *path, char real[static PATH_MAX])
 
         text_copy(existing, sizeof(existing), path);
         for (char *slash; !realpath(existing, real); *slash = '\0')
-                if ((slash = strrchr(existing, '/')) == NULL || slash == existing) {
+                if ((slash = strrchr(existing, '/')) == nullptr || slash == existing) {
                         text_copy(real, PATH_MAX, path);
                         return;
                 }
@@ -46,7 +46,7 @@ static void find_missing_fstab_entry(const struct mount_table *t, const char *da
         FILE *fstab = setmntent("/etc/fstab", "re");
         char point[PATH_MAX];
 
-        for (const struct mntent *e; fstab && !missing[0] && (e = getmntent(fstab)) != NULL;) {
+        for (const struct mntent *e; fstab && !missing[0] && (e = getmntent(fstab)) != nullptr;) {
                 text_copy(point, sizeof(point), e->mnt_dir);
                 for (size_t n = strlen(point); n > 0 && point[n - 1] == '/'; n--)
                         point[n - 1] = '\0';

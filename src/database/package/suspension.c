@@ -93,7 +93,7 @@ static void update_suspension(struct data_context *d)
 /* A stop cannot be refused, but the primary can keep its role, and with it the data that a switchover would lose. */
 static bool stops_in_place(const struct data_context *d)
 {
-        return d->desired.stays && is_in_own_epoch(d) && d->engine->can_resume != NULL;
+        return d->desired.stays && is_in_own_epoch(d) && d->engine->can_resume != nullptr;
 }
 
 static bool awaits_long_write(struct data_context *d, uint64_t now)
@@ -154,7 +154,8 @@ static enum data_step_result resume(struct data_context *d)
         if (!data_server_is_running(d)) {
                 if (data_mounts_are_missing(d))
                         return DATA_STEP_FAILED;
-                if (!is_stopped_data_unchanged(d) || !d->engine->can_resume(d) || data_file_error() != NULL ||
+                if (!is_stopped_data_unchanged(d) || !d->engine->can_resume(d) ||
+                    data_file_error() != nullptr ||
                     data_marker_validate(&d->settings, &d->persistent) != DATA_REPLICA_VERIFIED) {
                         end_epoch(d, "it did not shut down cleanly, or its data has changed");
                         return DATA_STEP_PENDING;
@@ -167,7 +168,7 @@ static enum data_step_result resume(struct data_context *d)
 enum data_step_result data_suspension_step(struct data_context *d)
 {
         if (data_is_stopped_by_unit(d) && d->suspension == DATA_NOT_SUSPENDED && is_in_own_epoch(d) &&
-            d->observed.role == DATA_ROLE_PRIMARY && d->engine->can_resume != NULL) {
+            d->observed.role == DATA_ROLE_PRIMARY && d->engine->can_resume != nullptr) {
                 if (d->hold != DATA_HOLD_NONE && !d->desired.alone && !stops_in_place(d) &&
                     data_now_ms() < progress.serves_until)
                         return DATA_STEP_NEXT;

@@ -125,7 +125,7 @@ int data_unit_open(const char *engine, const struct data_settings *s, uid_t uid)
         const char *program = PATH_FORMAT("%s/haven-unit", data_program_directory());
         const char *argv[] = {program, "control", unit.resource, s->user,
                               engine,  s->config, s->data,       data_state_path(s, "", state, sizeof(state)),
-                              NULL};
+                              nullptr};
         unit.helper = child_spawn(
                 &(struct child_spawn){.argv = (char **)argv, .input = pair[1], .output = pair[1]});
         close(pair[1]);
@@ -237,7 +237,7 @@ bool data_unit_accept(struct data_context *d)
         static const char *const words[] = {"ask", "run", "ready", "stop"};
         static char text[UNIT_MESSAGE_SIZE - 1];
         char *name = text;
-        int fd = accept4(unit.listener, NULL, NULL, SOCK_CLOEXEC);
+        int fd = accept4(unit.listener, nullptr, nullptr, SOCK_CLOEXEC);
 
         if (fd == -1)
                 return false;
@@ -246,7 +246,7 @@ bool data_unit_accept(struct data_context *d)
         text[n > 0 ? n : 0] = '\0';
         ssize_t head = (ssize_t)strlen(text) + 1;
         const char *word = strsep(&name, " ");
-        bool is_ours = name != NULL && strcmp(name, unit.name) == 0;
+        bool is_ours = name != nullptr && strcmp(name, unit.name) == 0;
         if (is_ours && TEXT_IS_ONE_OF(word, "restarting", "stopping")) {
                 answer_announcement(d, fd, strcmp(word, "restarting") == 0);
                 close(fd);
@@ -377,7 +377,7 @@ enum data_step_result data_server_await_unit(struct data_context *d)
 
 static size_t append_strings(char text[static UNIT_MESSAGE_SIZE], size_t n, char *const strings[])
 {
-        for (; strings != NULL && *strings != NULL && n < UNIT_MESSAGE_SIZE; strings++)
+        for (; strings != nullptr && *strings != nullptr && n < UNIT_MESSAGE_SIZE; strings++)
                 n += text_format(text + n, UNIT_MESSAGE_SIZE - n, "%s", *strings) + 1;
         return n;
 }
@@ -389,9 +389,9 @@ pid_t data_unit_run(struct data_context *d, char *const argv[], char *const envi
 
         if (unit.name[0] == '\0')
                 return 0;
-        size_t n = append_strings(text, 0, (char *[]){"", (char *)d->server.log, NULL});
+        size_t n = append_strings(text, 0, (char *[]){"", (char *)d->server.log, nullptr});
         n = append_strings(text, n, environment);
-        n = append_strings(text, n, (char *[]){"", NULL});
+        n = append_strings(text, n, (char *[]){"", nullptr});
         n = append_strings(text, n, argv);
         if (n >= sizeof(text))
                 return -E2BIG;
@@ -412,5 +412,5 @@ const char *data_unit_getenv(const char *name)
         for (const char *e = unit.environment; e[0] != '\0'; e += strlen(e) + 1)
                 if (text_starts_with(e, name) && e[strlen(name)] == '=')
                         return e + strlen(name) + 1;
-        return NULL;
+        return nullptr;
 }

@@ -77,7 +77,7 @@ static const char *find_obstacle(const struct data_context *d)
                 return "a switchover would lose data";
         if (data_pause_is_active() || d->replay_target != 0)
                 return "replay is paused";
-        return data_now_ms() < upgrade.postponed_until ? upgrade.obstacle : NULL;
+        return data_now_ms() < upgrade.postponed_until ? upgrade.obstacle : nullptr;
 }
 
 void data_upgrade_inspect(struct data_context *d)

@@ -47,7 +47,7 @@ static uint64_t parse_last_lsn(const char *text, const char *key)
         unsigned int high, low;
         uint64_t lsn = 0;
 
-        for (const char *at = text; (at = strstr(at, key)) != NULL;)
+        for (const char *at = text; (at = strstr(at, key)) != nullptr;)
                 if (sscanf(at += strlen(key), "%X/%X", &high, &low) == 2)
                         lsn = (uint64_t)high << 32 | low;
         return lsn;
@@ -95,7 +95,7 @@ static void link_mapped_tablespaces(const struct data_context *d)
         char path[PG_PATH_SIZE], line[PG_PATH_SIZE], link[2 * PG_PATH_SIZE];
         auto_fclose FILE *map = file_open_stream(pg_data_path(d, "tablespace_map", path));
 
-        while (map != NULL && fgets(line, sizeof(line), map) != NULL) {
+        while (map != nullptr && fgets(line, sizeof(line), map) != nullptr) {
                 size_t digits = strspn(line, "0123456789"), n = 0;
 
                 if (digits == 0 || line[digits] != ' ')
@@ -150,10 +150,10 @@ static void ignore_other_entries(const struct data_context *d, struct argument_l
         auto_fclose FILE *manifest = file_open_stream(PG_DATA_PATH(d, MANIFEST_FILE));
         auto_closedir DIR *dir = opendir(d->settings.data);
 
-        while (manifest != NULL && fgets(line, sizeof(line), manifest) != NULL) {
+        while (manifest != nullptr && fgets(line, sizeof(line), manifest) != nullptr) {
                 const char *name = strstr(line, key);
 
-                if (name != NULL)
+                if (name != nullptr)
                         ignore_unless_database_entry(list, name + strlen(key),
                                                      strcspn(name + strlen(key), "/\""));
         }
@@ -165,7 +165,7 @@ static void ignore_other_entries(const struct data_context *d, struct argument_l
 static enum data_step_result start_verification(struct data_context *d)
 {
         static const char *const options[] = {"--quiet", "--exit-on-error", "--no-parse-wal"};
-        char *environment[] = {"LC_ALL=C", NULL}; /* The output is parsed. */
+        char *environment[] = {"LC_ALL=C", nullptr}; /* The output is parsed. */
         struct argument_list list = {0};
 
         link_mapped_tablespaces(d);
@@ -217,7 +217,7 @@ static const char *find_recovery_target(struct data_context *d)
         for (size_t i = 0; i < ARRAY_SIZE(names); i++)
                 if (pg_read_startup_parameter(d, names[i], value, sizeof(value)) && value[0] != '\0')
                         return names[i];
-        return NULL;
+        return nullptr;
 }
 
 static bool is_restored_data_usable(struct data_context *d)
@@ -232,14 +232,14 @@ static bool is_restored_data_usable(struct data_context *d)
                 return false;
         const char *target = data_file_exists(d, "backup_label") && !data_file_exists(d, RECOVERY_SIGNAL_FILE)
                                      ? find_recovery_target(d)
-                                     : NULL;
-        if (target != NULL)
+                                     : nullptr;
+        if (target != nullptr)
                 data_set_status(
                         d,
                         "%s is set, but %s/" RECOVERY_SIGNAL_FILE
                         " does not exist; create that file to run a point-in-time recovery, or remove the setting",
                         target, d->settings.data);
-        return target == NULL;
+        return target == nullptr;
 }
 
 /* Discards what this node knew about the previous data. Also flags the restored data as existing on no other
@@ -285,7 +285,7 @@ static enum data_step_result start_recovery(struct data_context *d)
                         /* With hot standby, max_connections would have to be as high as on the server that
                          * was backed up. */
                         "--hot_standby=off", "--synchronous_standby_names=", "--log_destination=stderr",
-                        "--log_min_messages=log", "--lc_messages=C", "template1", NULL, NULL};
+                        "--log_min_messages=log", "--lc_messages=C", "template1", nullptr, nullptr};
 
         if (lacks_command) {
                 argv[ARRAY_SIZE(argv) - 2] = argv[ARRAY_SIZE(argv) - 3];
@@ -312,7 +312,7 @@ static const char *find_last_log_message(const struct data_context *d, const cha
 {
         const char *last = "";
 
-        for (const char *at = d->job.output_tail; (at = strstr(at, severity)) != NULL;)
+        for (const char *at = d->job.output_tail; (at = strstr(at, severity)) != nullptr;)
                 last = at += strlen(severity);
         text_format(to, DATA_TEXT_SIZE, "%.*s", (int)strcspn(last, "\n"), last);
         return to;
@@ -329,15 +329,15 @@ static bool is_recovery_setting(const char *line)
  * the data. */
 static bool disable_recovery_settings(struct data_context *d)
 {
-        char path[PG_PATH_SIZE], *old = calloc(1, FILE_SIZE_MAX + 1), *at = old, *line, *text = NULL;
+        char path[PG_PATH_SIZE], *old = calloc(1, FILE_SIZE_MAX + 1), *at = old, *line, *text = nullptr;
         size_t size = 0;
         FILE *to = open_memstream(&text, &size);
 
-        if (old == NULL || to == NULL)
+        if (old == nullptr || to == nullptr)
                 abort();
         ssize_t n = file_read(pg_data_path(d, "postgresql.auto.conf", path), old, FILE_SIZE_MAX);
-        while (n > 0 && (line = strsep(&at, "\n")) != NULL)
-                fprintf(to, "%s%s%s", is_recovery_setting(line) ? "# " : "", line, at == NULL ? "" : "\n");
+        while (n > 0 && (line = strsep(&at, "\n")) != nullptr)
+                fprintf(to, "%s%s%s", is_recovery_setting(line) ? "# " : "", line, at == nullptr ? "" : "\n");
         if (fclose(to) != 0)
                 abort();
         int r = n > 0 ? file_replace(path, text, size, 0600) : n == -ENOENT ? 0 : (int)n;

@@ -21,7 +21,7 @@ void pg_disconnect(struct data_context *d)
         PQfinish(pg->conn);
         PQfinish(pg->checkpoint_conn);
         PQfinish(pg->unlogged.reindex_conn);
-        pg->conn = pg->checkpoint_conn = pg->unlogged.reindex_conn = NULL;
+        pg->conn = pg->checkpoint_conn = pg->unlogged.reindex_conn = nullptr;
 }
 
 /* Connects as the server's own user, whom haven_hba.conf admits without a password. The options override
@@ -37,7 +37,7 @@ static PGconn *begin_session(const struct data_context *d, const char *database)
                                                 {"dbname", database},
                                                 {"application_name", "haven"},
                                                 {"options", options},
-                                                {NULL, NULL}};
+                                                {nullptr, nullptr}};
 
         text_format(port, sizeof(port), "%u", pg->postmaster.port);
         text_format(options, sizeof(options),
@@ -105,7 +105,7 @@ static bool ensure_session(struct data_context *d)
                                                                         : replace_session(d, "postgres"))
                 return true;
         /* The database "postgres" may have been dropped. */
-        if (strstr(pg->query_error, "\"postgres\"") != NULL && replace_session(d, "template1"))
+        if (strstr(pg->query_error, "\"postgres\"") != nullptr && replace_session(d, "template1"))
                 return true;
         if (!is_pending(pg->conn))
                 pg_disconnect(d);
@@ -117,9 +117,9 @@ PGresult *pg_poll_server(struct data_context *d, const char *sql)
         struct pg_engine *pg = pg_get_engine(d);
 
         if (!ensure_session(d))
-                return NULL;
+                return nullptr;
         PGresult *result = pg_select(pg->conn, sql);
-        if (result == NULL)
+        if (result == nullptr)
                 pg_copy_error_message(pg->conn, pg->query_error, sizeof(pg->query_error));
         else
                 pg->conn_patience_ms = 0;

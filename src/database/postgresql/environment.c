@@ -22,9 +22,10 @@ static struct {
 static void add_variable(const char *name, const char *value)
 {
         variables.item = reallocarray(variables.item, variables.count + 2, sizeof(*variables.item));
-        if (variables.item == NULL || asprintf(&variables.item[variables.count++], "%s=%s", name, value) < 0)
+        if (variables.item == nullptr ||
+            asprintf(&variables.item[variables.count++], "%s=%s", name, value) < 0)
                 abort();
-        variables.item[variables.count] = NULL;
+        variables.item[variables.count] = nullptr;
 }
 
 /* The library lets the server listen on a virtual IP that this node does not have yet. */
@@ -42,7 +43,7 @@ static void read_debian_file(const struct data_context *d, const char *name, str
         const char *config = pg_get_engine(d)->install.config, *slash = strrchr(config, '/');
         char path[PG_PATH_SIZE];
 
-        assert(slash != NULL);
+        assert(slash != nullptr);
         text_format(path, sizeof(path), "%.*s/%s", (int)(slash - config), config, name);
         if (text_starts_with(path, "/etc/"))
                 pg_conf_read_variables(ret_file, path);
@@ -54,7 +55,7 @@ bool pg_find_pg_ctl_options(const struct data_context *d, char text[static DATA_
 
         read_debian_file(d, "pg_ctl.conf", &file);
         const struct pg_conf_entry *e = pg_conf_find(&file, "pg_ctl_options");
-        bool found = e != NULL && e->value[0] != '\0';
+        bool found = e != nullptr && e->value[0] != '\0';
         if (found) {
                 text_format(
                         text, DATA_TEXT_SIZE,
@@ -82,7 +83,7 @@ char *const *pg_build_environment(const struct data_context *d, bool for_postmas
         if (for_postmaster && strcmp(pg_conf_value(&pg->files.conf, "listen_addresses", ""), "*") != 0)
                 preload_freebind(pg_conf_value(&file, "LD_PRELOAD", data_unit_getenv("LD_PRELOAD")));
         pg_conf_free(&file);
-        return variables.count > 0 ? variables.item : NULL;
+        return variables.count > 0 ? variables.item : nullptr;
 }
 
 void pg_create_runtime_directories(const struct data_context *d)

@@ -50,7 +50,7 @@ bool pg_has_data(const struct data_context *d)
 int pg_check_data_dir(const struct data_context *d)
 {
         auto_closedir DIR *folder = opendir(d->settings.data);
-        int error = folder != NULL || errno == ENOENT ? 0 : errno;
+        int error = folder != nullptr || errno == ENOENT ? 0 : errno;
         bool any = false;
 
         for (const struct dirent *entry; !any && (entry = directory_next(folder));)
@@ -66,7 +66,7 @@ static bool parse_debian_data_path(const struct data_context *d, int *ret_versio
         const char *rest = text_skip_prefix(d->settings.data, DEBIAN_DATA_ROOT);
         int n = 0;
 
-        return rest != NULL && sscanf(rest, "%d/%31[^/]%n", ret_version, name, &n) == 2 &&
+        return rest != nullptr && sscanf(rest, "%d/%31[^/]%n", ret_version, name, &n) == 2 &&
                strspn(rest + n, "/") == strlen(rest + n);
 }
 
@@ -74,7 +74,7 @@ static bool parse_debian_data_path(const struct data_context *d, int *ret_versio
 static int query_program_version(const char *directory)
 {
         char path[DATA_PATH_SIZE + 16], message[256];
-        char *argv[] = {path, "-V", NULL};
+        char *argv[] = {path, "-V", nullptr};
         const char *number;
 
         text_format(path, sizeof(path), "%s/postgres", directory);
@@ -82,7 +82,7 @@ static int query_program_version(const char *directory)
             !pg_run_and_capture(argv, message, sizeof(message), PROGRAM_TIMEOUT_MS))
                 return 0;
         number = strpbrk(message, "0123456789");
-        return number == NULL ? 0 : atoi(number);
+        return number == nullptr ? 0 : atoi(number);
 }
 
 /* Finds the directory that really contains the postgres executable of `directory`. /usr/local/bin often has
@@ -91,7 +91,7 @@ static bool resolve_bin_directory(const char *directory, char ret_path[static PA
 {
         const char *server = PATH_FORMAT("%s/postgres", directory);
 
-        if (access(server, X_OK) == -1 || realpath(server, ret_path) == NULL)
+        if (access(server, X_OK) == -1 || realpath(server, ret_path) == nullptr)
                 return false;
         *strrchr(ret_path, '/') = '\0';
         return true;
@@ -206,8 +206,8 @@ static const char *find_field_value(const char *text, const char *name)
 {
         const char *at = strstr(text, name);
 
-        if (at == NULL)
-                return NULL;
+        if (at == nullptr)
+                return nullptr;
         at += strlen(name);
         return at + strspn(at, ": \t");
 }
@@ -216,21 +216,21 @@ static uint32_t parse_numeric_field(const char *text, const char *name)
 {
         const char *at = find_field_value(text, name);
 
-        return at == NULL ? 0 : (uint32_t)strtoul(at, NULL, 10);
+        return at == nullptr ? 0 : (uint32_t)strtoul(at, nullptr, 10);
 }
 
 static uint64_t parse_lsn(const char *text)
 {
         unsigned int high, low;
 
-        return text != NULL && sscanf(text, "%X/%X", &high, &low) == 2 ? (uint64_t)high << 32 | low : 0;
+        return text != nullptr && sscanf(text, "%X/%X", &high, &low) == 2 ? (uint64_t)high << 32 | low : 0;
 }
 
 void pg_control_read(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
         char message[16384];
-        char *argv[] = {PG_PROGRAM_PATH(d, "pg_controldata"), d->settings.data, NULL};
+        char *argv[] = {PG_PROGRAM_PATH(d, "pg_controldata"), d->settings.data, nullptr};
 
         pg->control = (struct pg_control_data){0};
         if (!pg_has_data(d) || !pg_run_and_capture(argv, message, sizeof(message), PROGRAM_TIMEOUT_MS))
@@ -238,11 +238,11 @@ void pg_control_read(struct data_context *d)
         const char *system = find_field_value(message, "Database system identifier"),
                    *state = find_field_value(message, "Database cluster state");
         const char *level = find_field_value(message, "wal_level setting");
-        if (system == NULL || state == NULL)
+        if (system == nullptr || state == nullptr)
                 return;
         pg->control = (struct pg_control_data){
                 .valid = true,
-                .system_id = strtoull(system, NULL, 10),
+                .system_id = strtoull(system, nullptr, 10),
                 .next_oid = parse_numeric_field(message, "Latest checkpoint's NextOID"),
                 .checkpoint = parse_lsn(find_field_value(message, "Latest checkpoint location")),
                 .timeline = parse_numeric_field(message, "Latest checkpoint's TimeLineID"),
@@ -254,7 +254,7 @@ void pg_control_read(struct data_context *d)
                 .max_wal_senders = parse_numeric_field(message, "max_wal_senders setting"),
                 .max_prepared_xacts = parse_numeric_field(message, "max_prepared_xacts setting"),
                 .max_locks = parse_numeric_field(message, "max_locks_per_xact setting"),
-                .wal_minimal = level != NULL && text_starts_with(level, "minimal"),
+                .wal_minimal = level != nullptr && text_starts_with(level, "minimal"),
         };
 }
 
@@ -293,21 +293,21 @@ void pg_read_pid_file(struct data_context *d)
         struct pg_postmaster was = *r;
 
         *r = (struct pg_postmaster){0};
-        if (realpath(d->settings.data, data) == NULL)
+        if (realpath(d->settings.data, data) == nullptr)
                 text_copy(data, sizeof(data), d->settings.data);
         (void)data_file_read(PATH_FORMAT("%s/postmaster.pid", data), text, sizeof(text) - 1);
         for (size_t i = 0; i < ARRAY_SIZE(line); i++)
-                line[i] = at == NULL ? NULL : strsep(&at, "\n");
-        pid_t pid = line[0] == NULL ? 0 : (pid_t)atoi(line[0]);
+                line[i] = at == nullptr ? nullptr : strsep(&at, "\n");
+        pid_t pid = line[0] == nullptr ? 0 : (pid_t)atoi(line[0]);
         if (pid > 0 && is_server_process(pid, data)) {
                 r->pid = pid;
-                r->port = line[3] == NULL ? 0 : (uint16_t)atoi(line[3]);
-                text_copy(r->socket_dir, sizeof(r->socket_dir), line[4] == NULL ? "" : line[4]);
-                if (line[7] != NULL && strcmp(line[7], "stopping") == 0)
+                r->port = line[3] == nullptr ? 0 : (uint16_t)atoi(line[3]);
+                text_copy(r->socket_dir, sizeof(r->socket_dir), line[4] == nullptr ? "" : line[4]);
+                if (line[7] != nullptr && strcmp(line[7], "stopping") == 0)
                         r->stopping_since =
                                 pid == was.pid && was.stopping_since ? was.stopping_since : data_now_ms();
                 r->starting = r->stopping_since != 0 ? pid == was.pid && was.starting
-                                                     : line[7] != NULL && strcmp(line[7], "starting") == 0;
+                                                     : line[7] != nullptr && strcmp(line[7], "starting") == 0;
                 if (pid != was.pid)
                         watch_server_exit(d, pid);
         } else if (was.pid != 0 && d->wakeup_fd != -1 &&
@@ -328,7 +328,7 @@ void pg_kill_lingering_orphans(struct data_context *d)
         char data[PATH_MAX];
 
         if (since == 0 || data_now_ms() < since + ORPHAN_GRACE_MS || data_job_is_running(d) ||
-            realpath(d->settings.data, data) == NULL)
+            realpath(d->settings.data, data) == nullptr)
                 return;
         auto_closedir DIR *proc = proc_open_all();
         for (pid_t pid; (pid = proc_next_pid(proc));)

@@ -49,7 +49,7 @@ static bool has_stopped_receiving(struct data_context *d)
                 return false;
         auto_pqclear PGresult *r =
                 pg_select(pg->conn, "select from pg_stat_activity where backend_type = 'walreceiver'");
-        bool stopped = r != NULL && PQntuples(r) == 0;
+        bool stopped = r != nullptr && PQntuples(r) == 0;
 
         return stopped && pg_is_local_wal_replayed(d);
 }
@@ -143,7 +143,7 @@ static uint32_t digest_config(struct data_context *d)
         auto_free char *rules = pg_conf_load_text(pg_hba_path(d, path));
 
         pg_conf_read(&conf, pg_get_engine(d)->install.config, d->settings.data);
-        uint32_t digest = conf.digest * 31 + text_hash(rules != NULL ? rules : "");
+        uint32_t digest = conf.digest * 31 + text_hash(rules != nullptr ? rules : "");
         pg_conf_free(&conf);
         return digest;
 }

@@ -53,8 +53,8 @@ static bool is_other_debian_cluster(const struct data_settings *s)
                 return false;
         const char *file = PATH_FORMAT("/etc/postgresql/%s/%s/postgresql.conf", version, cluster);
         pg_conf_read(&conf, file, s->data);
-        bool differs = realpath(pg_conf_value(&conf, "data_directory", ""), theirs) != NULL &&
-                       (realpath(s->data, ours) == NULL || strcmp(theirs, ours) != 0);
+        bool differs = realpath(pg_conf_value(&conf, "data_directory", ""), theirs) != nullptr &&
+                       (realpath(s->data, ours) == nullptr || strcmp(theirs, ours) != 0);
         pg_conf_free(&conf);
         return differs;
 }
@@ -63,7 +63,7 @@ static int engine_init(struct data_context *d)
 {
         struct pg_engine *pg = calloc(1, sizeof(*pg));
 
-        if (pg == NULL)
+        if (pg == nullptr)
                 return -1;
         d->engine_state = pg;
         load_engine_state(d);
@@ -107,7 +107,7 @@ static bool query_server_state(struct data_context *d)
         auto_pqclear PGresult *r = pg_poll_server(d, sql);
         struct pg_server_state *s = &pg->state;
 
-        if (r == NULL)
+        if (r == nullptr)
                 return false;
         if (strcmp(s->reload_time, pg_get_string(r, 0, 11)) != 0)
                 pg->durability_checked = false;
@@ -282,7 +282,7 @@ static void check_collation_version(struct data_context *d)
                 "select datname, datcollversion, pg_database_collation_actual_version(oid) "
                 "from pg_database where datcollversion <> pg_database_collation_actual_version(oid) and datallowconn limit 1";
         struct pg_engine *pg = pg_get_engine(d);
-        auto_pqclear PGresult *r = pg->install.version < 15 ? NULL : pg_select(pg->conn, sql);
+        auto_pqclear PGresult *r = pg->install.version < 15 ? nullptr : pg_select(pg->conn, sql);
 
         if (PQntuples(r) > 0)
                 pg_set_warning(
@@ -290,7 +290,7 @@ static void check_collation_version(struct data_context *d)
                         "the indexes of database %s were built with collation version %s, but this node has version %s; "
                         "run REINDEX, or install the same operating system release on all nodes",
                         pg_get_string(r, 0, 0), pg_get_string(r, 0, 1), pg_get_string(r, 0, 2));
-        else if (r != NULL)
+        else if (r != nullptr)
                 pg_clear_warning(d, PG_WARN_COLLATION);
 }
 
@@ -321,7 +321,7 @@ static void run_housekeeping(struct data_context *d)
                         pg_unlogged_update_warning(d);
         }
         if (data_now_ms() > pg->wal_init_zero_due && (pg->state.streaming || !pg->state.in_recovery) &&
-            pg_set_parameter(d, "wal_init_zero", NULL))
+            pg_set_parameter(d, "wal_init_zero", nullptr))
                 pg->wal_init_zero_due = UINT64_MAX;
         pg_readiness_check(d, thorough);
 }
@@ -468,7 +468,7 @@ static void invalidate_if_promoted_outside_haven(struct data_context *d)
         const struct data_persistent_state *p = &d->persistent;
 
         if (p->unproven || epoch_compare(p->led, p->epoch) >= 0 || d->desired.begin != DATA_START_VERIFIED ||
-            !was_promoted_outside_haven(d) || data_file_error() != NULL)
+            !was_promoted_outside_haven(d) || data_file_error() != nullptr)
                 return;
         data_log_event(d,
                        "this replica has run as a primary outside haven, so it cannot be promoted until it "

@@ -341,7 +341,7 @@ static inline int pg_find_row(const PGresult *result, const char *name)
 /* Like pg_query(), without parameters and with the usual time limit. */
 static inline PGresult *pg_select(PGconn *conn, const char *sql)
 {
-        return pg_query(conn, DATA_TIMEOUT_MS, sql, 0, NULL, NULL);
+        return pg_query(conn, DATA_TIMEOUT_MS, sql, 0, nullptr, nullptr);
 }
 
 /* Frees a result when its variable goes out of scope, as in base/cleanup.h. */

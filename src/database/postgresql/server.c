@@ -46,17 +46,17 @@ static void read_startup_error(const struct data_context *d, char *to, size_t si
 
         text[n > 0 ? n : 0] = '\0';
         text_copy(to, size, "");
-        while ((line = strsep(&at, "\n")) != NULL) {
+        while ((line = strsep(&at, "\n")) != nullptr) {
                 const char *fatal = strstr(line, "FATAL:  "), *panic = strstr(line, "PANIC:  ");
-                const char *message = fatal != NULL ? fatal + 8 : panic != NULL ? panic + 8 : NULL;
+                const char *message = fatal != nullptr ? fatal + 8 : panic != nullptr ? panic + 8 : nullptr;
 
-                if (message != NULL && strstr(pg->query_error, message) != NULL)
+                if (message != nullptr && strstr(pg->query_error, message) != nullptr)
                         /* This message only rejected an early connection attempt by haven-data; it is not why
                          * the start failed. */
                         continue;
-                if (message != NULL)
+                if (message != nullptr)
                         text_copy(to, size, message);
-                else if (to[0] == '\0' && strstr(line, "postgres: ") != NULL)
+                else if (to[0] == '\0' && strstr(line, "postgres: ") != nullptr)
                         text_copy(to, size, line);
         }
         text_sanitize(to);
@@ -94,7 +94,7 @@ static bool remove_lock_file_if_empty(struct data_context *d, const char *lock)
         struct stat st;
 
         if (lstat(lock, &st) == -1 || !S_ISREG(st.st_mode) || st.st_size != 0 ||
-            llabs((long long)(time(NULL) - st.st_mtime)) < STALE_LOCK_AGE_S || unlink(lock) == -1)
+            llabs((long long)(time(nullptr) - st.st_mtime)) < STALE_LOCK_AGE_S || unlink(lock) == -1)
                 return false;
         data_log_event(d, "removed the empty lock file %s, which a crash had left behind", lock);
         return true;
@@ -149,10 +149,10 @@ static bool prepare_data_directory(struct data_context *d, bool *ret_spooled)
                                  data_error_text(-r));
         /* In a base backup, PG_MARKER_PROMOTED was inherited from the primary. Remove it, because it would
          * keep the server from fetching the WAL that it needs to start. */
-        if (data_file_may_exist(PG_DATA_PATH(d, "backup_label")) && data_file_error() == NULL)
+        if (data_file_may_exist(PG_DATA_PATH(d, "backup_label")) && data_file_error() == nullptr)
                 pg_remove_marker(d, PG_MARKER_PROMOTED);
         bool unmanaged = pg_has_run_unmanaged(d);
-        if (data_file_error() != NULL)
+        if (data_file_error() != nullptr)
                 return data_fail(d, "%s", data_file_error());
         r = unmanaged ? pg_create_marker(d, PG_MARKER_RAN_UNMANAGED) : 0;
         if (r != 0)
@@ -190,8 +190,8 @@ static bool raise_wal_level(struct data_context *d)
 {
         const struct pg_engine *pg = pg_get_engine(d);
         char config[PG_PATH_SIZE], output[256];
-        char *argv[] = {PG_PROGRAM_PATH(d, "postgres"), "--single",  "-D", d->settings.data, config,
-                        "--wal_level=replica",          "template1", NULL};
+        char *argv[] = {PG_PROGRAM_PATH(d, "postgres"), "--single",  "-D",   d->settings.data, config,
+                        "--wal_level=replica",          "template1", nullptr};
         struct child_run run = {
                 .argv = argv, .limit = span_ms(STOP_TIMEOUT_MS), .output = output, .size = sizeof(output)};
 
@@ -213,7 +213,7 @@ static bool raise_wal_level(struct data_context *d)
 static enum data_step_result launch_server(struct data_context *d, const struct pg_control_data *control,
                                            bool spooled)
 {
-        static char options[PG_OVERRIDES_MAX][sizeof(((struct pg_override *)NULL)->value) + 64];
+        static char options[PG_OVERRIDES_MAX][sizeof(((struct pg_override *)nullptr)->value) + 64];
         struct pg_engine *pg = pg_get_engine(d);
         const struct pg_overrides *all = pg_overrides_compute(d, control);
         char config[PG_PATH_SIZE], set[] = "-c", keep[] = "wal_recycle=off";
@@ -324,7 +324,7 @@ enum data_step_result pg_start_as_primary(struct data_context *d)
         if (r == 0 && unlink(PG_DATA_PATH(d, "standby.signal")) == -1 && errno != ENOENT)
                 r = -errno;
         if (r == 0)
-                return launch_server(d, NULL, false);
+                return launch_server(d, nullptr, false);
         return data_fail_step(d, "cannot write to %s: %s", d->settings.data, data_error_text(-r));
 }
 
@@ -367,7 +367,7 @@ static bool checkpoint_before_stop(struct data_context *d)
                 pg_start_checkpoint(d, false);
                 data_set_status(d, "running a checkpoint before the shutdown");
         }
-        return pg->checkpoint_conn != NULL &&
+        return pg->checkpoint_conn != nullptr &&
                data_now_ms() < pg->checkpoint_started_at + CHECKPOINT_TIMEOUT_MS;
 }
 
@@ -375,9 +375,9 @@ static bool may_be_wal_sender(pid_t pid)
 {
         auto_free char **title = proc_read_arguments(pid);
 
-        if (title == NULL)
+        if (title == nullptr)
                 return errno != ENOENT && errno != ESRCH;
-        return title[0] != NULL && strstr(title[0], "walsender") != NULL;
+        return title[0] != nullptr && strstr(title[0], "walsender") != nullptr;
 }
 
 /* Once global/pg_control shows a clean shutdown, the remaining processes only reject clients. The final WAL
@@ -390,10 +390,10 @@ bool pg_is_shutdown_complete(const struct data_context *d)
         if (pg_read_cluster_state(d, &state, &checkpoint) != 0 || state != PG_STATE_SHUT_DOWN)
                 return false;
         auto_free pid_t *children = proc_read_children(pg_get_engine(d)->postmaster.pid);
-        for (const pid_t *child = children; child != NULL && *child != 0; child++)
+        for (const pid_t *child = children; child != nullptr && *child != 0; child++)
                 if (may_be_wal_sender(*child))
                         return false;
-        return children != NULL;
+        return children != nullptr;
 }
 
 /* Waits briefly for the shutdown, so that the next loop iteration can report it at once to the nodes that are

@@ -31,11 +31,11 @@ static pid_t *list_children(struct data_context *d)
 /* Returns the next child in the list and reads its process title. Returns 0 at the end of the list. */
 static pid_t next_child(const pid_t **list, char title[static PROCESS_TITLE_MAX])
 {
-        while (*list != NULL && **list != 0) {
+        while (*list != nullptr && **list != 0) {
                 pid_t child = *(*list)++;
                 auto_free char **arguments = proc_read_arguments(child);
 
-                if (arguments != NULL && arguments[0] != NULL) {
+                if (arguments != nullptr && arguments[0] != nullptr) {
                         text_copy(title, PROCESS_TITLE_MAX, arguments[0]);
                         return child;
                 }
@@ -51,7 +51,7 @@ bool pg_has_startup_process(struct data_context *d)
 
         /* The title of a session of the user "startup" also has the client's address: HOST(PORT) or [local]. */
         while (next_child(&rest, title) != 0)
-                if (strstr(title, ": startup") != NULL && strpbrk(title, "([") == NULL)
+                if (strstr(title, ": startup") != nullptr && strpbrk(title, "([") == nullptr)
                         return true;
         return false;
 }
@@ -65,8 +65,8 @@ static bool are_new_sessions_locked_out(struct data_context *d)
         char title[PROCESS_TITLE_MAX];
 
         while (next_child(&rest, title) != 0)
-                if (strstr(title, "[local] startup waiting") != NULL ||
-                    strstr(title, "[local] authentication waiting") != NULL)
+                if (strstr(title, "[local] startup waiting") != nullptr ||
+                    strstr(title, "[local] authentication waiting") != nullptr)
                         return true;
         return false;
 }
@@ -90,19 +90,19 @@ static PGconn *connect_probe(struct data_context *d, const char *database, char 
                 {"application_name", "haven"},
                 {"options",
                  "-c search_path=pg_catalog -c statement_timeout=1s -c default_transaction_isolation=read\\ committed"},
-                {NULL, NULL}};
+                {nullptr, nullptr}};
         uint64_t began = data_now_ms();
 
         text_format(port, sizeof(port), "%u", pg->postmaster.port);
         why[0] = state[0] = '\0';
         if (are_new_sessions_locked_out(d))
-                return NULL;
+                return nullptr;
         PGconn *conn = pg_connect_with_state(options, FIRST_CONNECT_TIMEOUT_MS, why, DATA_TEXT_SIZE, state);
-        if (conn != NULL || data_now_ms() < began + FIRST_CONNECT_TIMEOUT_MS)
+        if (conn != nullptr || data_now_ms() < began + FIRST_CONNECT_TIMEOUT_MS)
                 return conn;
         why[0] = '\0';
         return are_new_sessions_locked_out(d)
-                       ? NULL
+                       ? nullptr
                        : pg_connect_with_state(options, INFINITE_TIMEOUT_MS, why, DATA_TEXT_SIZE, state);
 }
 
@@ -148,8 +148,8 @@ bool pg_probe_server(struct data_context *d, char error[static DATA_WARNING_SIZE
         if (strcmp(why, strerror(EAGAIN)) == 0)
                 return false;
         auto_pqclear PGresult *result =
-                conn == NULL ? NULL : pg_query(conn, INFINITE_TIMEOUT_MS, sql, 0, NULL, state);
-        if (conn != NULL && result == NULL)
+                conn == nullptr ? nullptr : pg_query(conn, INFINITE_TIMEOUT_MS, sql, 0, nullptr, state);
+        if (conn != nullptr && result == nullptr)
                 pg_copy_error_message(conn, why, sizeof(why));
         if (is_server_failure(d, why, state))
                 text_copy(error, DATA_WARNING_SIZE, why);
@@ -188,7 +188,7 @@ unsigned pg_end_client_sessions(struct data_context *d)
                                   "where backend_type = 'client backend' and pid <> pg_backend_pid() "
                                   "and not (client_addr is null and application_name like 'haven%')";
         const struct pg_engine *pg = pg_get_engine(d);
-        auto_pqclear PGresult *rows = pg->state.responsive ? pg_select(pg->conn, sql) : NULL;
+        auto_pqclear PGresult *rows = pg->state.responsive ? pg_select(pg->conn, sql) : nullptr;
 
         return (unsigned)PQntuples(rows);
 }
@@ -203,7 +203,7 @@ void pg_kill_external_wal_senders(struct data_context *d)
 
         for (pid_t child; (child = next_child(&rest, title)) != 0;) {
                 const char *sender = strstr(title, ": walsender ");
-                if (sender == NULL || strstr(sender, " " PG_REPLICATION_USER " ") != NULL ||
+                if (sender == nullptr || strstr(sender, " " PG_REPLICATION_USER " ") != nullptr ||
                     kill(child, SIGTERM) == -1)
                         continue;
                 data_log_event(d, "ended a replication connection that delayed the shutdown: walsender %s",

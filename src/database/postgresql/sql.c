@@ -39,12 +39,12 @@ static bool wait_for_socket(const PGconn *conn, short events, uint64_t until)
 
 void pg_copy_error_message(const PGconn *conn, char *to, size_t size)
 {
-        const char *text = conn == NULL ? "out of memory" : PQerrorMessage(conn);
+        const char *text = conn == nullptr ? "out of memory" : PQerrorMessage(conn);
         const char *cause = strstr(text, " failed: ");
-        const char *start = cause == NULL ? text : cause + strlen(" failed: ");
+        const char *start = cause == nullptr ? text : cause + strlen(" failed: ");
         const char *colon = strstr(start, ":  "); /* The severity, such as "FATAL:", in any language. */
 
-        if (colon != NULL && colon - start < 16)
+        if (colon != nullptr && colon - start < 16)
                 start = colon + 3;
         text_format(to, size, "%.*s", (int)strcspn(start, "\n"), start);
         text_sanitize(to);
@@ -58,12 +58,12 @@ PGconn *pg_begin_connect(const struct pg_connect_option *options)
 {
         const char *names[OPTIONS_MAX + 1] = {0}, *values[OPTIONS_MAX + 1] = {0};
 
-        for (size_t i = 0; i < OPTIONS_MAX && options[i].name != NULL; i++) {
+        for (size_t i = 0; i < OPTIONS_MAX && options[i].name != nullptr; i++) {
                 names[i] = options[i].name;
                 values[i] = options[i].value;
         }
         PGconn *conn = PQconnectStartParams(names, values, 0);
-        PQsetNoticeReceiver(conn, ignore_notice, NULL);
+        PQsetNoticeReceiver(conn, ignore_notice, nullptr);
         return conn;
 }
 
@@ -90,12 +90,12 @@ PGconn *pg_finish_connect(PGconn *conn, uint32_t ms, char *why, size_t why_size)
         if (!pg_wait_for_connect(conn, ms)) {
                 text_format(why, why_size, "the connection timed out");
                 PQfinish(conn);
-                return NULL;
+                return nullptr;
         }
         if (PQstatus(conn) != CONNECTION_OK) {
                 pg_copy_error_message(conn, why, why_size);
                 PQfinish(conn);
-                return NULL;
+                return nullptr;
         }
         return conn;
 }
@@ -115,7 +115,7 @@ PGconn *pg_connect_with_state(const struct pg_connect_option *options, uint32_t 
         conn = pg_finish_connect(conn, ms, why, why_size);
         PQsetErrorVerbosity(conn, PQERRORS_DEFAULT);
         state[0] = '\0';
-        if (conn == NULL && strspn(why, "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ") == 5 &&
+        if (conn == nullptr && strspn(why, "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ") == 5 &&
             strncmp(why + 5, ": ", 2) == 0) {
                 text_format(state, 6, "%.5s", why);
                 memmove(why, why + 7, strlen(why + 7) + 1);
@@ -126,17 +126,17 @@ PGconn *pg_connect_with_state(const struct pg_connect_option *options, uint32_t 
 PGresult *pg_wait_for_result(PGconn *conn, uint32_t ms)
 {
         uint64_t until = data_now_ms() + ms;
-        PGresult *last = NULL;
+        PGresult *last = nullptr;
 
         for (;;) {
                 while (PQisBusy(conn)) {
                         if (!wait_for_socket(conn, POLLIN, until) || PQconsumeInput(conn) != 1) {
                                 PQclear(last);
-                                return NULL;
+                                return nullptr;
                         }
                 }
                 PGresult *next = PQgetResult(conn);
-                if (next == NULL)
+                if (next == nullptr)
                         return last;
                 PQclear(last);
                 last = next;
@@ -148,27 +148,28 @@ PGresult *pg_wait_for_result(PGconn *conn, uint32_t ms)
 PGresult *pg_query(PGconn *conn, uint32_t ms, const char *sql, int n, const char *const *values,
                    char state[6])
 {
-        if (state != NULL)
+        if (state != nullptr)
                 state[0] = '\0';
-        if (conn == NULL || pg_is_connecting(conn) ||
-            (n == PG_SIMPLE_QUERY ? PQsendQuery(conn, sql)
-                                  : PQsendQueryParams(conn, sql, n, NULL, values, NULL, NULL, 0)) != 1)
-                return NULL;
+        if (conn == nullptr || pg_is_connecting(conn) ||
+            (n == PG_SIMPLE_QUERY
+                     ? PQsendQuery(conn, sql)
+                     : PQsendQueryParams(conn, sql, n, nullptr, values, nullptr, nullptr, 0)) != 1)
+                return nullptr;
         PGresult *last = pg_wait_for_result(conn, ms);
         ExecStatusType status = PQresultStatus(last);
         if (status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK)
                 return last;
-        if (state != NULL && PQresultErrorField(last, PG_DIAG_SQLSTATE) != NULL)
+        if (state != nullptr && PQresultErrorField(last, PG_DIAG_SQLSTATE) != nullptr)
                 text_copy(state, 6, PQresultErrorField(last, PG_DIAG_SQLSTATE));
         PQclear(last);
-        return NULL;
+        return nullptr;
 }
 
 bool pg_execute(PGconn *conn, const char *sql)
 {
         auto_pqclear PGresult *result = pg_select(conn, sql);
 
-        return result != NULL;
+        return result != nullptr;
 }
 
 const char *pg_get_string(const PGresult *result, int row, int column)
@@ -178,7 +179,7 @@ const char *pg_get_string(const PGresult *result, int row, int column)
 
 uint64_t pg_get_number(const PGresult *result, int row, int column)
 {
-        return strtoull(pg_get_string(result, row, column), NULL, 10);
+        return strtoull(pg_get_string(result, row, column), nullptr, 10);
 }
 
 void pg_conninfo_add(char *to, size_t size, const char *name, const char *value)

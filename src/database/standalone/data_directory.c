@@ -29,12 +29,13 @@ static bool exists(const struct data_settings *s, const char *name)
 static bool options_block_commits(void)
 {
         static char output[65536];
-        char *argv[] = {"/usr/bin/env", "my_print_defaults", "mysqld", "server", "mariadb", "mariadbd", NULL};
+        char *argv[] = {"/usr/bin/env", "my_print_defaults", "mysqld", "server",
+                        "mariadb",      "mariadbd",          nullptr};
 
         (void)child_run_tool(argv, span_s(10), output, sizeof(output));
-        for (char *at = output; (at = strchr(at, '_')) != NULL;)
+        for (char *at = output; (at = strchr(at, '_')) != nullptr;)
                 *at = '-';
-        return strstr(output, "read-only") != NULL || strstr(output, "semi-sync") != NULL;
+        return strstr(output, "read-only") != nullptr || strstr(output, "semi-sync") != nullptr;
 }
 
 unsigned standalone_examine(const char *state_file, const char *sole_copy, struct data_settings *ret_settings)
@@ -45,10 +46,10 @@ unsigned standalone_examine(const char *state_file, const char *sole_copy, struc
 
         if (data_state_identify(state_file, ret_settings) != 0 || data_state_load(s, &state) != 0) {
                 findings |= STANDALONE_MANAGED;
-                if (sole_copy == NULL)
+                if (sole_copy == nullptr)
                         return findings;
         }
-        if (sole_copy != NULL)
+        if (sole_copy != nullptr)
                 text_copy(ret_settings->data, sizeof(ret_settings->data), sole_copy);
         if (exists(s, "standby.signal"))
                 findings |= STANDALONE_STANDBY;
@@ -57,7 +58,7 @@ unsigned standalone_examine(const char *state_file, const char *sole_copy, struc
         if (data_state_node_ever_had_data(&state) || findings & STANDALONE_MYSQL_FAMILY ||
             exists(s, DATA_MARKER_FILE))
                 findings |= STANDALONE_MANAGED;
-        if (sole_copy != NULL ||
+        if (sole_copy != nullptr ||
             (state.sole_copy && data_marker_validate(s, &state) == DATA_REPLICA_VERIFIED))
                 findings |= STANDALONE_WRITABLE;
         if (exists(s, "ibtmp1") && exists(s, "haven-bin.index")) /* A clean shutdown deletes ibtmp1. */
@@ -78,7 +79,7 @@ static bool was_last_started_by_haven(const struct data_settings *s)
 {
         auto_free char *options = pg_conf_load_text(DATA_PATH(s, "postmaster.opts"));
 
-        return options != NULL && strstr(options, "/haven_postgresql.conf") != NULL;
+        return options != nullptr && strstr(options, "/haven_postgresql.conf") != nullptr;
 }
 
 /* PostgreSQL deletes the remains of a slot whose name ends with ".tmp". */
@@ -101,7 +102,7 @@ static bool drop_slots(const struct data_settings *s)
                         return false;
                 directory_remove_tree(old);
         }
-        return dir != NULL;
+        return dir != nullptr;
 }
 
 static bool alter_system(const struct data_settings *s, const char *name, const char *value)
@@ -109,7 +110,7 @@ static bool alter_system(const struct data_settings *s, const char *name, const 
         const char *path = DATA_PATH(s, PG_AUTO_CONF_FILE);
         FILE *to = fopen(path, "ae");
 
-        if (to == NULL)
+        if (to == nullptr)
                 return false;
         fputc('\n', to);
         pg_conf_print_setting(to, name, value);
@@ -142,7 +143,7 @@ static void report_leftovers(const struct data_settings *s)
         const char *spool = DATA_PATH(s, "pg_wal/pgsql_tmp.haven-unarchived");
         auto_closedir DIR *dir = opendir(spool);
 
-        if (directory_next(dir) != NULL)
+        if (directory_next(dir) != nullptr)
                 warnx("%s has WAL that is not archived yet; copy it to the archive", spool);
         if (exists(s, "haven.unlogged"))
                 warnx("the server in %s last ran as a standby, so its UNLOGGED tables are empty", s->data);

@@ -66,17 +66,17 @@ static int run_step(const char *step, const char *name, const char *user, const 
 static void run_as_user(struct database *db, char *step)
 {
         char output[4096] = "", *at = output, *line;
-        struct child_run run = {
-                .argv = (char *[]){"/proc/self/exe", step, db->server.name, db->server.user, sole_data, NULL},
-                .limit = span_s(60),
-                .errors = true,
-                .output = output,
-                .size = sizeof(output)};
+        struct child_run run = {.argv = (char *[]){"/proc/self/exe", step, db->server.name, db->server.user,
+                                                   sole_data, nullptr},
+                                .limit = span_s(60),
+                                .errors = true,
+                                .output = output,
+                                .size = sizeof(output)};
         int status = child_run(&run) == 0 && run.status != -1 && WIFEXITED(run.status)
                              ? WEXITSTATUS(run.status)
                              : 0;
 
-        while ((line = strsep(&at, "\n")) != NULL && at != NULL)
+        while ((line = strsep(&at, "\n")) != nullptr && at != nullptr)
                 printf("%s\n", text_sanitize(line));
         text_copy(db->data, sizeof(db->data), line);
         text_sanitize(db->data);
@@ -86,7 +86,7 @@ static void run_as_user(struct database *db, char *step)
 
 static void report_writable(const struct database *db)
 {
-        if (sole_name != NULL)
+        if (sole_name != nullptr)
                 return;
         printf("%s: this node was the last primary, and its database accepts writes. ", db->server.name);
         if (db->server.unit[0] != '\0')
@@ -124,7 +124,7 @@ static bool convert_mysql_family(const struct database *db)
         if (!(db->findings & STANDALONE_MANAGED))
                 return true;
         text_format(options, sizeof(options), "%s%s%s%s",
-                    is_mariadb && sole_name == NULL ? "ignore-db-dirs=.haven\n" : "",
+                    is_mariadb && sole_name == nullptr ? "ignore-db-dirs=.haven\n" : "",
                     db->findings & STANDALONE_CRASHED ? "log-bin=haven-bin\n" : "",
                     db->findings & STANDALONE_BLOCKED
                             ? "read-only=0\nloose-super-read-only=0\nloose-rpl-semi-sync-master-enabled=0\n"
@@ -163,7 +163,7 @@ static bool convert_with_unit(const struct drop_in *server)
         struct database db = {.server = *server};
         size_t n = strlen(converted);
 
-        if (sole_name != NULL && strcmp(server->name, sole_name) != 0)
+        if (sole_name != nullptr && strcmp(server->name, sole_name) != 0)
                 return true;
         require_stopped_havend();
         text_format(converted + n, sizeof(converted) - n, " %s", server->name);
@@ -188,10 +188,10 @@ static void convert_without_unit(const char *name)
 {
         struct database db = {0};
         struct stat st;
-        const struct passwd *user = lstat(STATE_FILE(name), &st) == 0 ? getpwuid(st.st_uid) : NULL;
+        const struct passwd *user = lstat(STATE_FILE(name), &st) == 0 ? getpwuid(st.st_uid) : nullptr;
 
-        if (user == NULL || user->pw_uid == 0 || text_has_word(converted, name) ||
-            (sole_name != NULL && strcmp(name, sole_name) != 0))
+        if (user == nullptr || user->pw_uid == 0 || text_has_word(converted, name) ||
+            (sole_name != nullptr && strcmp(name, sole_name) != 0))
                 return;
         require_stopped_havend();
         text_copy(db.server.name, sizeof(db.server.name), name);
@@ -215,10 +215,10 @@ int main(int argc, char **argv)
                 sole_name = argv[2];
                 sole_data = argv[3];
         }
-        if ((argc != 1 && sole_name == NULL) || getuid() != 0)
+        if ((argc != 1 && sole_name == nullptr) || getuid() != 0)
                 errx(2, "this program takes no arguments, and must run as root");
         umask(022);
-        setvbuf(stdout, NULL, _IOLBF, 0);
+        setvbuf(stdout, nullptr, _IOLBF, 0);
         if (!drop_in_for_each(convert_with_unit))
                 return EXIT_FAILURE;
         auto_closedir DIR *dir = opendir(STATE_DIRECTORY);

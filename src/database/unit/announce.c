@@ -47,9 +47,9 @@ int unit_announce(char *unit, bool (*is_refused)(const char *word))
                 if (S_ISLNK(unit_file_mode(unit))) /* A masked unit has no ExecStop=. */
                         (void)is_refused("stop");
         } else if (text_ends_with(job.type, "restart") && is_refused("restarting")) {
-                bool has_parent = strchr(unit, '@') != NULL && text_ends_with(parent.type, "restart");
+                bool has_parent = strchr(unit, '@') != nullptr && text_ends_with(parent.type, "restart");
 
-                if (!SYSTEMCTL("cancel", job.id, has_parent ? parent.id : NULL))
+                if (!SYSTEMCTL("cancel", job.id, has_parent ? parent.id : nullptr))
                         warnx("cannot cancel the restart of %s: %s", unit, unit_output);
         }
         return EXIT_SUCCESS;

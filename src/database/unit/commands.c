@@ -37,7 +37,7 @@ static char message[UNIT_MESSAGE_SIZE + 1];
 /* The programs that haven-data runs get these variables too. They keep their user, and a locale that haven can parse. */
 static size_t append_environment(size_t n)
 {
-        for (char **e = environ; *e != NULL && n + strlen(*e) < UNIT_MESSAGE_SIZE - 2; e++) {
+        for (char **e = environ; *e != nullptr && n + strlen(*e) < UNIT_MESSAGE_SIZE - 2; e++) {
                 text_format(message + n, UNIT_MESSAGE_SIZE - n, "%.*s", (int)strcspn(*e, "="), *e);
                 if (!text_has_word("HOME USER LOGNAME LANG LANGUAGE LC_ALL LC_MESSAGES NOTIFY_SOCKET",
                                    message + n))
@@ -93,7 +93,7 @@ static void ask_for_permission(void)
 
         while ((result = request("ask", PERMISSION_TIMEOUT)) < 0 && clock_now_ms(CLOCK_BOOTTIME) < end &&
                !is_havend_known_to_stay_down())
-                poll(NULL, 0, RETRY_MS);
+                poll(nullptr, 0, RETRY_MS);
         exit_unless_granted(result);
 }
 
@@ -114,17 +114,17 @@ static void restore_environment(void)
         const char *number = getenv(UNIT_ENVIRONMENT_FD);
         struct stat st;
 
-        if (number == NULL)
+        if (number == nullptr)
                 return;
         auto_close int fd = atoi(number);
-        auto_free char *text = fstat(fd, &st) == 0 ? calloc(1, (size_t)st.st_size + 1) : NULL;
-        if (text == NULL || pread(fd, text, (size_t)st.st_size, 0) != st.st_size)
+        auto_free char *text = fstat(fd, &st) == 0 ? calloc(1, (size_t)st.st_size + 1) : nullptr;
+        if (text == nullptr || pread(fd, text, (size_t)st.st_size, 0) != st.st_size)
                 err(UNIT_FAILURE, "cannot read the environment of %s", unit);
         clearenv();
         for (char *at = text; at < text + st.st_size; at += strlen(at) + 1) {
                 const char *variable = strsep(&at, "=");
 
-                if (at == NULL || setenv(variable, at, 1) == -1)
+                if (at == nullptr || setenv(variable, at, 1) == -1)
                         errx(UNIT_FAILURE, "cannot restore the environment of %s", unit);
         }
 }
@@ -135,7 +135,7 @@ static void switch_to_user(void)
         const struct passwd *user = getpwnam(account);
         bool is_root = getuid() == 0;
 
-        if (user == NULL)
+        if (user == nullptr)
                 errx(UNIT_FAILURE, "user %s does not exist", account);
         if (is_root && (initgroups(user->pw_name, user->pw_gid) == -1 || setgid(user->pw_gid) == -1 ||
                         setuid(user->pw_uid) == -1))
@@ -166,7 +166,7 @@ static void redirect_output(char *log)
         if (text_starts_with(log, "/var/log/"))
                 fd[1] = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
         else if (pipe2(fd, O_CLOEXEC) == -1 ||
-                 child_spawn(&(struct child_spawn){.argv = (char *[]){"/usr/bin/tee", "-a", log, NULL},
+                 child_spawn(&(struct child_spawn){.argv = (char *[]){"/usr/bin/tee", "-a", log, nullptr},
                                                    .input = fd[0],
                                                    .prepare = ignore_signals}) < 0)
                 errx(UNIT_FAILURE, "cannot run /usr/bin/tee");
@@ -199,9 +199,9 @@ static void interrupt_wait(int number)
 static void stop_server(int pidfd)
 {
         /* systemd sends this signal when the stop timeout expires. */
-        sigaction(SIGTERM, &(struct sigaction){.sa_handler = interrupt_wait}, NULL);
+        sigaction(SIGTERM, &(struct sigaction){.sa_handler = interrupt_wait}, nullptr);
         if (request("stop", SPAN_ZERO) <= 0 && unit_is_postgresql(unit) &&
-            syscall(SYS_pidfd_send_signal, pidfd, SIGINT, NULL, 0) == 0)
+            syscall(SYS_pidfd_send_signal, pidfd, SIGINT, nullptr, 0) == 0)
                 poll(&(struct pollfd){.fd = pidfd, .events = POLLIN}, 1, -1);
 }
 
@@ -249,12 +249,12 @@ int main(int argc, char **argv)
         if (strcmp(argv[1], "run") == 0)
                 run_server();
         const char *server = getenv("MAINPID");
-        auto_close int pidfd = server == NULL ? -1 : (int)syscall(SYS_pidfd_open, atoi(server), 0);
+        auto_close int pidfd = server == nullptr ? -1 : (int)syscall(SYS_pidfd_open, atoi(server), 0);
         if (strcmp(argv[1], "ask") == 0)
                 ask_for_permission();
         else if (strcmp(argv[1], "ready") == 0)
                 await_server(pidfd);
-        else if (server != NULL) /* systemd also runs ExecStop= after the server has exited. */
+        else if (server != nullptr) /* systemd also runs ExecStop= after the server has exited. */
                 stop_server(pidfd);
         return EXIT_SUCCESS;
 }

@@ -35,7 +35,7 @@ static bool runs_data_directory(const struct unit_server *s, char *unit)
                 return was_ours;
         /* SUSE's unit has its default elsewhere. */
         const char *data = strcmp(unit, "postgresql.service") == 0 ? "/var/lib/pgsql/data" : "";
-        for (char *at = unit_output, *entry; at != NULL;) {
+        for (char *at = unit_output, *entry; at != nullptr;) {
                 bool is_quoted = at[0] == '"';
 
                 at += is_quoted;
@@ -57,7 +57,7 @@ static bool find_unit_by_pgdata(const struct unit_server *s, char unit[static UN
         glob_t files = {0};
 
         unit[0] = '\0';
-        (void)glob("{/etc,/usr/local/lib,/usr/lib}/systemd/system/postgresql*.service", GLOB_BRACE, NULL,
+        (void)glob("{/etc,/usr/local/lib,/usr/lib}/systemd/system/postgresql*.service", GLOB_BRACE, nullptr,
                    &files);
         for (size_t i = 0; i < files.gl_pathc; i++) {
                 char *name = strrchr(files.gl_pathv[i], '/') + 1;
@@ -104,7 +104,7 @@ static bool enforce_drop_in(const struct drop_in *d)
                 return false;
         if (drop_in_is_effective(d) || (SYSTEMCTL("daemon-reload") && drop_in_is_effective(d)))
                 return true;
-        if (strstr(unit_output, "ActiveState=") != NULL)
+        if (strstr(unit_output, "ActiveState=") != nullptr)
                 text_format(
                         unit_output, sizeof(unit_output),
                         "the unit is masked, or another file overrides zz-haven.conf; see 'systemctl cat %s'",
@@ -131,10 +131,10 @@ static bool start_unit(const struct drop_in *d)
 {
         if (!take_control(d))
                 return false;
-        if (strstr(unit_output, "ActiveState=deactivating") != NULL)
+        if (strstr(unit_output, "ActiveState=deactivating") != nullptr)
                 return true;
         /* Debian's postgresql.service passes a reload on to its instances only while it is active. */
-        if (strchr(d->unit, '@') != NULL)
+        if (strchr(d->unit, '@') != nullptr)
                 (void)SYSTEMCTL("start", "--no-block", "--job-mode=ignore-requirements",
                                 "postgresql.service");
         return SYSTEMCTL("start", "--job-mode=fail", d->unit);

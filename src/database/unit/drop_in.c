@@ -28,12 +28,12 @@ char unit_output[2048];
 
 bool unit_run_systemctl(const char *const *words, span limit)
 {
-        auto_free char *output = NULL;
+        auto_free char *output = nullptr;
         bool succeeded =
                 !systemd_is_running() ||
                 systemd_run((struct systemd_options){.limit = limit, .errors = true}, words, &output);
 
-        text_copy(unit_output, sizeof(unit_output), output != NULL ? output : "");
+        text_copy(unit_output, sizeof(unit_output), output != nullptr ? output : "");
         return succeeded;
 }
 
@@ -66,7 +66,7 @@ static const char *program_directory(void)
 static char *companion_unit(const struct drop_in *d, char name[static 2 * UNIT_NAME_SIZE])
 {
         text_format(name, 2 * (size_t)UNIT_NAME_SIZE, "haven-announces-%s", d->unit);
-        for (char *at = name; (at = strchr(at, '@')) != NULL;)
+        for (char *at = name; (at = strchr(at, '@')) != nullptr;)
                 *at = '-';
         return name;
 }
@@ -133,7 +133,7 @@ bool drop_in_install(const struct drop_in *d)
 bool drop_in_is_effective(const struct drop_in *d)
 {
         return SYSTEMCTL("show", "--property=ExecStart,ActiveState", d->unit) &&
-               strstr(unit_output, COMMAND_PREFIX) != NULL;
+               strstr(unit_output, COMMAND_PREFIX) != nullptr;
 }
 
 static char *socket_unit(const struct drop_in *d, char socket[static UNIT_NAME_SIZE])
@@ -186,10 +186,11 @@ bool drop_in_read(const char *unit, struct drop_in *ret_drop_in)
                 return false;
         (void)file_read_text(DROP_IN_PATH(ret_drop_in->unit), text, sizeof(text));
         const char *command = strstr(text, "/haven-unit run "), *paths = strstr(text, "ReadWritePaths=");
-        if (paths == NULL || sscanf(paths, "ReadWritePaths=\"-%511[^\"]", ret_drop_in->state) != 1)
+        if (paths == nullptr || sscanf(paths, "ReadWritePaths=\"-%511[^\"]", ret_drop_in->state) != 1)
                 ret_drop_in->state[0] = '\0';
-        ret_drop_in->is_ours = strstr(text, PATH_FORMAT("%s/haven-unit run ", program_directory())) != NULL;
-        return command != NULL &&
+        ret_drop_in->is_ours =
+                strstr(text, PATH_FORMAT("%s/haven-unit run ", program_directory())) != nullptr;
+        return command != nullptr &&
                sscanf(command, "/haven-unit run %95s %95s", ret_drop_in->name, ret_drop_in->user) == 2;
 }
 

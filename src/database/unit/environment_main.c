@@ -20,10 +20,10 @@ int main(int argc, char **argv)
                 errx(2, "this program is started by systemd, and cannot be run manually");
         if (fd == -1)
                 err(UNIT_FAILURE, "cannot create a file for the environment");
-        for (char **e = environ; *e != NULL; e++)
+        for (char **e = environ; *e != nullptr; e++)
                 if (write(fd, *e, strlen(*e) + 1) != (ssize_t)strlen(*e) + 1)
                         err(UNIT_FAILURE, "cannot save the environment");
         snprintf(variable, sizeof(variable), UNIT_ENVIRONMENT_FD "=%d", fd);
-        execve(argv[1], argv + 1, (char *[]){variable, NULL});
+        execve(argv[1], argv + 1, (char *[]){variable, nullptr});
         err(UNIT_FAILURE, "cannot run %s", argv[1]);
 }

@@ -20,20 +20,20 @@
 /* Sets `directory` if the last directive of the option file is !includedir. */
 static bool find_final_directory(const char *path, char directory[static PATH_MAX])
 {
-        auto_free char *text = NULL;
+        auto_free char *text = nullptr;
         const char *last = "";
 
         (void)file_read_all(path, FILE_SIZE_MAX, &text);
-        for (char *at = text, *line; (line = strsep(&at, "\n")) != NULL;) {
+        for (char *at = text, *line; (line = strsep(&at, "\n")) != nullptr;) {
                 line += strspn(line, " \t\r");
                 if (line[0] != '\0' && line[0] != '#' && line[0] != ';')
                         last = line;
         }
         const char *name = text_skip_prefix(last, "!includedir");
-        if (name == NULL)
+        if (name == nullptr)
                 return false;
         name += strspn(name, " \t");
-        return realpath(PATH_FORMAT("%.*s", (int)strcspn(name, " \t\r"), name), directory) != NULL;
+        return realpath(PATH_FORMAT("%.*s", (int)strcspn(name, " \t\r"), name), directory) != nullptr;
 }
 
 /* Prefers a file of its own, because the main file belongs to a package. The server's account might own that file, so
@@ -64,18 +64,18 @@ static int replace_tail(const char *path, size_t offset, const char *tail)
 
 int option_file_set_block(const char *options, char ret_path[static PATH_MAX])
 {
-        auto_free char *old = NULL, *tail = NULL;
+        auto_free char *old = nullptr, *tail = nullptr;
 
         choose_file(ret_path);
         ssize_t n = file_read_all(ret_path, FILE_SIZE_MAX, &old);
         if (n < 0 && n != -ENOENT)
                 return (int)n;
         const char *text = old ? old : "", *begin = strstr(text, OPTION_BLOCK_BEGIN);
-        const char *end = begin ? strstr(begin, OPTION_BLOCK_END "\n") : NULL;
+        const char *end = begin ? strstr(begin, OPTION_BLOCK_END "\n") : nullptr;
         const char *rest = end ? end + strlen(OPTION_BLOCK_END "\n") : "";
         size_t offset = end ? (size_t)(begin - text) : strlen(text);
 
-        if (options[0] == '\0' && end == NULL)
+        if (options[0] == '\0' && end == nullptr)
                 return 0;
         if (options[0] == '\0' && offset == 0 && rest[0] == '\0')
                 return unlink(ret_path) == 0 ? directory_sync_parent(ret_path) : -errno;

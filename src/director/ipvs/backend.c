@@ -189,7 +189,7 @@ static int record_planned_services_as_owned(struct director *d)
         }
         for (size_t i = 0; i < fresh.count && !error; i++)
                 error = lb_table_add_service(&d->ipvs.owned, &fresh.service[i]) ? 0 : -ENOMEM;
-        lb_table_sort(&d->ipvs.owned, NULL);
+        lb_table_sort(&d->ipvs.owned, nullptr);
         if (!error && fresh.count)
                 error = director_save_services(director_state_path(d, "services", path), &d->ipvs.owned);
         lb_table_free(&fresh);

@@ -14,7 +14,8 @@ static struct ip parse_address(const char *text)
         struct ip ip = {.family = AF_INET};
 
         if (ip_parse(text, &ip) < 0)
-                writer_put_u32(&(struct writer){ip.bytes, ip.bytes + 4}, (uint32_t)strtoul(text, NULL, 16));
+                writer_put_u32(&(struct writer){ip.bytes, ip.bytes + 4},
+                               (uint32_t)strtoul(text, nullptr, 16));
         return ip;
 }
 

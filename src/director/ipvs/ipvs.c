@@ -131,14 +131,12 @@ static bool parse_nested_attributes(const struct nlmsghdr *message, uint16_t typ
         bool found = false;
 
         for (size_t i = 0; i < ATTRIBUTES_MAX; i++)
-                by[i] = NULL;
-        mnl_attr_for_each(nest, message, sizeof(struct genlmsghdr))
-        {
+                by[i] = nullptr;
+        mnl_attr_for_each (nest, message, sizeof(struct genlmsghdr)) {
                 if (mnl_attr_get_type(nest) != type)
                         continue;
                 found = true;
-                mnl_attr_for_each_nested(a, nest)
-                {
+                mnl_attr_for_each_nested (a, nest) {
                         if (mnl_attr_get_type(a) < ATTRIBUTES_MAX)
                                 by[mnl_attr_get_type(a)] = a;
                 }
@@ -182,11 +180,12 @@ static struct ip get_ip(const struct nlattr *a, sa_family_t family)
 
 static struct traffic_counters get_traffic(const struct nlattr *nest)
 {
-        const struct nlattr *by[ATTRIBUTES_MAX] = {NULL}, *a;
+        const struct nlattr *by[ATTRIBUTES_MAX] = {nullptr}, *a;
 
         if (nest)
-                mnl_attr_for_each_nested(a, nest) if (mnl_attr_get_type(a) < ATTRIBUTES_MAX)
-                        by[mnl_attr_get_type(a)] = a;
+                mnl_attr_for_each_nested (a, nest)
+                        if (mnl_attr_get_type(a) < ATTRIBUTES_MAX)
+                                by[mnl_attr_get_type(a)] = a;
         return (struct traffic_counters){
                 .connections = get_integer(by[IPVS_STATS_ATTR_CONNS]),
                 .packets_in = get_integer(by[IPVS_STATS_ATTR_INPKTS]),
@@ -337,9 +336,9 @@ static int on_family_reply(const struct nlmsghdr *message, void *user)
         uint16_t *family = user;
         const struct nlattr *attribute;
 
-        mnl_attr_for_each(attribute, message, sizeof(struct genlmsghdr)) if (mnl_attr_get_type(attribute) ==
-                                                                             CTRL_ATTR_FAMILY_ID) *family =
-                mnl_attr_get_u16(attribute);
+        mnl_attr_for_each (attribute, message, sizeof(struct genlmsghdr))
+                if (mnl_attr_get_type(attribute) == CTRL_ATTR_FAMILY_ID)
+                        *family = mnl_attr_get_u16(attribute);
         return MNL_CB_OK;
 }
 
@@ -374,7 +373,7 @@ void ipvs_close(struct ipvs_client *ipvs)
 {
         if (ipvs->socket)
                 mnl_socket_close(ipvs->socket);
-        ipvs->socket = NULL;
+        ipvs->socket = nullptr;
 }
 
 static int on_service_reply(const struct nlmsghdr *message, void *user)
@@ -399,7 +398,7 @@ int ipvs_read_services(struct ipvs_client *ipvs, struct lb_table *ret_table)
         error = execute_request(ipvs,
                                 init_request(ipvs, buffer, ipvs->family, IPVS_CMD_GET_SERVICE, NLM_F_DUMP),
                                 on_service_reply, ret_table);
-        if (!error && !lb_table_sort(ret_table, NULL))
+        if (!error && !lb_table_sort(ret_table, nullptr))
                 error = -EINTR; /* A duplicate means that the table changed during the dump. */
         if (error)
                 lb_table_free(ret_table);
@@ -628,5 +627,5 @@ int ipvs_start_sync_daemon(struct ipvs_client *ipvs, enum sync_role role, const 
 
 int ipvs_stop_sync_daemon(struct ipvs_client *ipvs, enum sync_role role)
 {
-        return send_sync_daemon_command(ipvs, IPVS_CMD_DEL_DAEMON, role, NULL);
+        return send_sync_daemon_command(ipvs, IPVS_CMD_DEL_DAEMON, role, nullptr);
 }

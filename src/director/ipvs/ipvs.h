@@ -35,7 +35,7 @@ typedef void ipvs_rejected_fn(void *user, const struct lb_change *c, int error);
 /* Applies the changes in order. A rejected change does not stop the rest; each rejection is passed to
  * `on_refused`, in order. Returns 0, or a negative errno if it is unknown which changes were applied. */
 [[nodiscard]] int ipvs_apply_changes(struct ipvs_client *ipvs, const struct lb_change *change, size_t count,
-                       ipvs_rejected_fn *on_refused, void *user);
+                                     ipvs_rejected_fn *on_refused, void *user);
 /* Size of the message from ipvs_explain_error(), which explains why the kernel rejected a change and how to
  * fix the problem. */
 #define IPVS_ERROR_SIZE 200

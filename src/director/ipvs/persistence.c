@@ -16,7 +16,7 @@ static struct real_server *find_server(const struct lb_table *t, const struct vi
 {
         const struct virtual_service *found = lb_table_find_service(t, &s->key);
 
-        return found ? lb_service_find_server(found, &r->ip, r->port) : NULL;
+        return found ? lb_service_find_server(found, &r->ip, r->port) : nullptr;
 }
 
 /* Appends the service's servers that have weight 0 to `idle`, and those that have had it to `returned`. */
@@ -28,7 +28,7 @@ static int classify_servers(const struct director *d, const struct virtual_servi
         for (const struct real_server *r = s->server; !error && r < s->server + s->count; r++) {
                 struct lb_table *t = r->weight == 0                     ? idle
                                      : find_server(&d->ipvs.idle, s, r) ? returned
-                                                                        : NULL;
+                                                                        : nullptr;
                 if (!t)
                         continue;
                 bool has_service =
@@ -71,12 +71,12 @@ static void review_servers(struct director *d)
                 error = classify_servers(d, &s, v->is_switchover_due ? &v->forgotten : &idle, &v->forgotten);
                 lb_service_free_servers(&s);
         }
-        lb_table_sort(&v->forgotten, NULL);
+        lb_table_sort(&v->forgotten, nullptr);
         v->forget_steps = v->forgotten.count && director_has_standby_table(d) ? FORGET_STEPS : 0;
         v->has_changed = v->is_switchover_due;
         v->is_switchover_due = false;
         lb_table_free(&v->idle);
-        lb_table_sort(&idle, NULL);
+        lb_table_sort(&idle, nullptr);
         v->idle = idle;
 }
 

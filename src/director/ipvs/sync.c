@@ -52,7 +52,7 @@ static const struct real_server *find_server(const struct virtual_service *s, co
         for (size_t i = 0; s && i < s->count; i++)
                 if (ip_equal(&s->server[i].ip, &e->server))
                         return &s->server[i];
-        return NULL;
+        return nullptr;
 }
 
 /* Searches like the kernel: the port, FTP, and all ports. Only a template shows its firewall mark. */
@@ -60,7 +60,7 @@ static const struct virtual_service *find_service(const struct lb_table *t, cons
 {
         const uint16_t ports[] = {e->key.port, 21, 0};
         struct lb_service_key key = e->key;
-        const struct virtual_service *s = NULL;
+        const struct virtual_service *s = nullptr;
 
         if (key.protocol == IPPROTO_IP)
                 key.mark = reader_get_u32(&(struct reader){key.ip.bytes, key.ip.bytes + 4});
@@ -82,7 +82,7 @@ static bool put_entry(struct writer *w, const char *line, const struct lb_table 
         /* The states that are sent, by the kernel's numbers. SCTP is established in state 8. */
         static const char *const states[] = {"NONE UDP", "ESTABLISHED ASSURED", "", "SYN_RECV", "FIN_WAIT"};
         struct ipvs_connection e = {0};
-        const struct virtual_service *s = ipvs_parse_connection(line, &e) ? find_service(table, &e) : NULL;
+        const struct virtual_service *s = ipvs_parse_connection(line, &e) ? find_service(table, &e) : nullptr;
         const struct real_server *r = find_server(s, &e);
         uint16_t state = 0;
 
@@ -339,7 +339,7 @@ static void follow_interface(struct ipvs_sync *s)
                 return;
         if (s->ifindex && ifindex != s->ifindex) {
                 loop_watch_free(s->watch);
-                s->watch = NULL;
+                s->watch = nullptr;
                 cleanup_close(&s->fd);
                 s->fd = -1;
                 director_restart_sync_daemons(s->d);
@@ -389,7 +389,7 @@ static void release(void *user)
 
 void director_begin_sync(struct director *d)
 {
-        struct ipvs_sync *s = d->ipvs.sync ? NULL : malloc(sizeof(*s));
+        struct ipvs_sync *s = d->ipvs.sync ? nullptr : malloc(sizeof(*s));
         const struct worker_setup work = {d->setup.loop, SCHED_OTHER, 0, replay, end_handover, s};
 
         if (!s)

@@ -50,7 +50,7 @@ static const struct {
         {"radius", CHECK_RADIUS, build_radius_check},
         {"mysql", CHECK_MYSQL, build_sql_check},
         {"pgsql", CHECK_POSTGRESQL, build_sql_check},
-        {"oracle", CHECK_TCP, NULL,
+        {"oracle", CHECK_TCP, nullptr,
          .lack = "the health check only connects to the database server and runs no SQL query"},
 };
 
@@ -99,7 +99,7 @@ static const char *get_expected_response(const struct check_builder *builder)
 static int replace_string(char **field, const char *text)
 {
         free(*field); /* The field might hold a default value. */
-        *field = text && text[0] ? strdup(text) : NULL;
+        *field = text && text[0] ? strdup(text) : nullptr;
         return text && text[0] && !*field ? -ENOMEM : 0;
 }
 
@@ -119,7 +119,7 @@ static int set_expected_response_regex(const struct check_builder *builder, char
         int n = asprintf(field, "%s%.*s%s%s", plain ? "" : PERL_REGEX_BYTES_PREFIX, (int)(hole - frame),
                          frame, perl, hole + 2);
         if (n == -1) {
-                *field = NULL;
+                *field = nullptr;
                 return -ENOMEM;
         }
         if (plain || (!builder->server->receive &&
@@ -160,7 +160,7 @@ static int set_url(const struct check_builder *builder, char **field)
         snprintf(scheme, sizeof(scheme), "%s://", builder->service->service);
         char *whole = request && builder->server->request && builder->server->receive
                               ? strstr(request, scheme)
-                              : NULL;
+                              : nullptr;
         if (whole)
                 n = asprintf(field, "%s", whole);
         else if (request)
@@ -191,7 +191,7 @@ static int build_http_check(const struct check_builder *builder, struct config_c
 static int build_proxy_check(const struct check_builder *builder, struct config_check *c)
 {
         char *url = percent_encode_url(get_request(builder) + (get_request(builder)[0] == '/'));
-        const char *host = url ? strstr(url, "://") : NULL;
+        const char *host = url ? strstr(url, "://") : nullptr;
 
         if (!url)
                 return -ENOMEM;
@@ -311,14 +311,14 @@ static char *find_program(const char *name)
 {
         static const char *const places[] = {"/usr/local/sbin", "/usr/local/bin", "/usr/sbin",
                                              "/usr/bin",        "/sbin",          "/bin"};
-        char *path = NULL;
+        char *path = nullptr;
 
         if (strchr(name, '/'))
                 return strdup(name);
         for (size_t i = 0; i < ARRAY_SIZE(places); i++) {
                 free(path);
                 if (asprintf(&path, "%s/%s", places[i], name) == -1)
-                        return NULL;
+                        return nullptr;
                 if (access(path, X_OK) == 0)
                         break;
         }
@@ -405,7 +405,7 @@ static const char *find_negotiate_limitation(const struct ldirectord_service *se
                 return "the health check only connects to the database server and runs no SQL query";
         if (service_types[row].make == build_radius_check && (!service->login || !service->secret))
                 return "the setting 'login' or 'secret' is not set, so the check only pings the server and does not log in";
-        return service_types[row].make ? NULL : service_types[row].lack;
+        return service_types[row].make ? nullptr : service_types[row].lack;
 }
 
 static int build_negotiate_check(const struct check_builder *builder, unsigned interval_s,

@@ -80,7 +80,7 @@ static struct plan_server *find_duplicate_server(const struct plan_service *s, c
         for (size_t i = 0; i < s->server_count; i++)
                 if (s->server[i].real.port == r->port && ip_equal(&s->server[i].real.ip, &r->ip))
                         return &s->server[i];
-        return NULL;
+        return nullptr;
 }
 
 static void move_checks_to_plan(const struct plan_builder *builder, const struct ldirectord_server *s,
@@ -158,7 +158,7 @@ static int convert_server(const struct plan_builder *builder, const struct ldire
 
 static int duplicate_string(char **field, const char *text)
 {
-        *field = text ? strdup(text) : NULL;
+        *field = text ? strdup(text) : nullptr;
         return text && !*field ? -ENOMEM : 0;
 }
 

@@ -102,7 +102,7 @@ static int parse_string(struct ldirectord_parser *parser, const struct ldirector
                 return ldirectord_set_error(parser, "%s: no value set; add a value after '='", keyword->name);
         if (n == 0) {
                 free(*field);
-                *field = NULL;
+                *field = nullptr;
                 return 0;
         }
         if (strcmp(keyword->name, "schedflags") == 0)
@@ -158,10 +158,10 @@ static int parse_number(struct ldirectord_parser *parser, const struct ldirector
                         unsigned *field, const char *value)
 {
         const char *digits = strpbrk(value, "0123456789");
-        unsigned long number = digits ? strtoul(digits, NULL, 10) : 0;
+        unsigned long number = digits ? strtoul(digits, nullptr, 10) : 0;
 
         if (strcmp(keyword->name, "emailalertfreq") == 0 && digits != value)
-                digits = NULL; /* Unlike other numeric values, `emailalertfreq` must begin with a digit. */
+                digits = nullptr; /* Unlike other numeric values, `emailalertfreq` must begin with a digit. */
         if (!digits || number > INT32_MAX || (keyword->syntax == SYNTAX_POSITIVE_NUMBER && number == 0))
                 return ldirectord_set_error(parser, "%s must be a number%s", keyword->name,
                                             keyword->syntax == SYNTAX_POSITIVE_NUMBER ? " greater than 0"
@@ -260,7 +260,7 @@ static int parse_execute(struct ldirectord_parser *parser, const char *value)
         if (f->execute_count == LDIRECTORD_EXECUTE_MAX)
                 return ldirectord_set_error(parser, "too many 'execute' lines; the maximum is %d",
                                             LDIRECTORD_EXECUTE_MAX);
-        char *name = strdup(value), **slot = name ? ARRAY_APPEND(f->execute, f->execute_count) : NULL;
+        char *name = strdup(value), **slot = name ? ARRAY_APPEND(f->execute, f->execute_count) : nullptr;
         if (!slot) {
                 free(name);
                 return -ENOMEM;
@@ -310,7 +310,7 @@ static int parse_checktype(struct ldirectord_parser *parser, const char *value)
         const char *digits = strpbrk(value, "0123456789");
 
         if (digits) {
-                parser->service->connects = (unsigned)strtoul(digits, NULL, 10);
+                parser->service->connects = (unsigned)strtoul(digits, nullptr, 10);
                 parser->service->checktype =
                         parser->service->connects ? LD_CHECK_CONNECT_AND_NEGOTIATE : LD_CHECK_NEGOTIATE;
                 return 0;
@@ -396,7 +396,7 @@ static int parse_real_server(struct ldirectord_parser *parser, const struct ldir
         struct ldirectord_address_context at = {parser, parser->service->family};
         int error = validate_family(parser, keyword);
         struct ldirectord_server *s =
-                error ? NULL : ARRAY_APPEND(parser->service->server, parser->service->server_count);
+                error ? nullptr : ARRAY_APPEND(parser->service->server, parser->service->server_count);
 
         if (!s)
                 return error ? error : -ENOMEM;
@@ -417,8 +417,8 @@ static int parse_real_server(struct ldirectord_parser *parser, const struct ldir
                 if (!s)
                         return -ENOMEM;
                 *s = next;
-                s->request = next.request ? strdup(next.request) : NULL;
-                s->receive = next.receive ? strdup(next.receive) : NULL;
+                s->request = next.request ? strdup(next.request) : nullptr;
+                s->receive = next.receive ? strdup(next.receive) : nullptr;
         }
         return 0;
 }
@@ -442,7 +442,7 @@ static int parse_scheduler(struct ldirectord_parser *parser, const char *value)
 static int parse_checkport(struct ldirectord_parser *parser, const char *value)
 {
         const char *digits = strpbrk(value, "0123456789");
-        unsigned long port = digits ? strtoul(digits, NULL, 10) : 0;
+        unsigned long port = digits ? strtoul(digits, nullptr, 10) : 0;
 
         if (port < 1 || port > UINT16_MAX)
                 return ldirectord_set_error(parser, "checkport must be a port from 1 to 65535");

@@ -15,8 +15,8 @@
 #define HOST_SIZE    256
 #define MESSAGE_SIZE 160
 
-static int __attribute__((format(printf, 2, 3)))
-set_error(const struct ldirectord_address_context *at, const char *format, ...)
+static int __attribute__((format(printf, 2, 3))) set_error(const struct ldirectord_address_context *at,
+                                                           const char *format, ...)
 {
         va_list args;
 
@@ -131,7 +131,7 @@ int ldirectord_parse_virtual(const struct ldirectord_address_context *at, const 
                                          : "is an IPv6 address and requires virtual6= instead of virtual=");
         /* Like ldirectord, treat an address without a port as a firewall mark with the value of its first
          * number. */
-        unsigned long mark = strtoul(text, NULL, 10);
+        unsigned long mark = strtoul(text, nullptr, 10);
         if (!isdigit((unsigned char)text[0]) || mark == 0 || mark > UINT32_MAX)
                 return set_error(
                         at, "invalid address for virtual server: %s; write ADDRESS:PORT or a firewall mark",
@@ -155,10 +155,10 @@ static bool parse_forward_method(const char *text, size_t n, enum forward_method
 
 char *ldirectord_normalize_request(const char *text, size_t n)
 {
-        char *request = NULL;
+        char *request = nullptr;
 
         if (asprintf(&request, "%s%.*s", n && text[0] == '/' ? "" : "/", (int)n, text) == -1)
-                return NULL;
+                return nullptr;
         return request;
 }
 
@@ -168,7 +168,7 @@ char *ldirectord_normalize_request(const char *text, size_t n)
  * start of the second. Returns NULL if there is no separator. */
 static const char *find_string_separator(const char *text, const char *end, const char **ret_two)
 {
-        const char *separator = NULL;
+        const char *separator = nullptr;
 
         for (const char *at = text; at < end; at++) {
                 if (*at != '"' || (at[1] != ',' && at[1] != ' ' && at[1] != '\t'))
@@ -186,7 +186,7 @@ static const char *find_string_separator(const char *text, const char *end, cons
 static int parse_request_and_receive(const struct ldirectord_address_context *at, const char **text,
                                      struct ldirectord_server *s)
 {
-        const char *one = *text + 1, *end = strrchr(*text, '"'), *two = NULL;
+        const char *one = *text + 1, *end = strrchr(*text, '"'), *two = nullptr;
         const char *separator = find_string_separator(one, end, &two);
 
         if (!separator)
@@ -206,7 +206,7 @@ static const char *find_after_whitespace(const char *text, const char *sign)
         for (const char *at = text; (at = strstr(at, sign)); at++)
                 if (at > text && whitespace_length(at - 1))
                         return at;
-        return NULL;
+        return nullptr;
 }
 
 /* Returns the weight, which is the first number that follows whitespace, or 1 if there is none. Other text

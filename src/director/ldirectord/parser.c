@@ -32,14 +32,14 @@ static const struct ldirectord_keyword *find_keyword(const char *line, unsigned 
         size_t n = strspn(line, "abcdefghijklmnopqrstuvwxyz0123456789"), blank = strspn(line + n, " \t");
 
         if (line[n + blank] != '=')
-                return NULL;
+                return nullptr;
         *ret_value = line + n + blank + 1;
         *ret_value += strspn(*ret_value, " \t");
         for (size_t i = 0; i < ldirectord_keyword_count; i++)
                 if ((ldirectord_keywords[i].scope & where) && strlen(ldirectord_keywords[i].name) == n &&
                     !strncmp(line, ldirectord_keywords[i].name, n))
                         return &ldirectord_keywords[i];
-        return NULL;
+        return nullptr;
 }
 
 /* --- services --- */
@@ -140,12 +140,12 @@ static int close_service_section(struct ldirectord_parser *parser)
                 if (ldirectord_parse_fallback(&at, parser->fallback, &s->common.fallback) < 0)
                         return -EINVAL;
                 free(parser->fallback);
-                parser->fallback = NULL;
+                parser->fallback = nullptr;
                 s->common.has_fallback = true;
         }
         parser->line = s->line;
         set_default_service_type(s);
-        parser->service = NULL;
+        parser->service = nullptr;
         return remember_service(parser, s);
 }
 

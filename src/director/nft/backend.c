@@ -63,7 +63,7 @@ static bool load_saved_state(const struct director *d, struct saved_state *ret_s
 
 static uint64_t hash_table_contents(const struct lb_table *t)
 {
-        char *text = NULL;
+        char *text = nullptr;
         size_t n = 0;
         FILE *to = open_memstream(&text, &n);
 
@@ -129,7 +129,7 @@ static void start_helper_job(struct director *d, enum nft_job_type what, const c
  * delete it. The program's input is the desired table, followed by the current table for "changes". */
 static void start_apply_job(struct director *d, const char *how)
 {
-        char path[DIRECTOR_PATH_SIZE], *text = NULL;
+        char path[DIRECTOR_PATH_SIZE], *text = nullptr;
         size_t n = 0;
         FILE *to = open_memstream(&text, &n);
 
@@ -223,7 +223,7 @@ static void listen_for_changes(struct director *d)
 static void stop_listening(struct director *d)
 {
         nft_events_free(d->nft.events);
-        d->nft.events = NULL;
+        d->nft.events = nullptr;
         d->nft.notified = false;
 }
 
@@ -404,7 +404,7 @@ static void on_counters_read(void *user, int error, const char *text)
 {
         struct director *d = user;
 
-        d->nft.counter_job = NULL;
+        d->nft.counter_job = nullptr;
         handle_counter_output(d, error ? "" : text);
         director_reschedule(d);
 }
@@ -412,7 +412,7 @@ static void on_counters_read(void *user, int error, const char *text)
 static void start_counter_job(struct director *d)
 {
         d->nft.counters_due = instant_add(instant_now(), TABLE_VERIFY_INTERVAL);
-        if (nft_job_start(d->setup.loop, d->nft.program, d->nft.table, NFT_JOB_READ_COUNTERS, NULL, 0,
+        if (nft_job_start(d->setup.loop, d->nft.program, d->nft.table, NFT_JOB_READ_COUNTERS, nullptr, 0,
                           on_counters_read, d, &d->nft.counter_job) < 0)
                 d->counters_read_at = instant_now(); /* Try again at the next interval. */
 }
@@ -426,7 +426,7 @@ static void on_job_finished(void *user, int error, const char *text)
         char digest[NFT_DIGEST_SIZE];
 
         d->now = instant_now();
-        d->nft.job = NULL;
+        d->nft.job = nullptr;
         if (late) {
                 /* The director began another task while haven-nft was running, so the result of this call is
                  * discarded. If the call might have changed the table, the cached copy is invalid. */
@@ -452,10 +452,10 @@ static void step_task(struct director *d)
                         start_apply_job(d, "whole");
                 break;
         case TASK_STOP: start_apply_job(d, "nothing"); break;
-        case TASK_PROBE: start_helper_job(d, NFT_JOB_READ_DIGEST, NULL, 0); break;
+        case TASK_PROBE: start_helper_job(d, NFT_JOB_READ_DIGEST, nullptr, 0); break;
         case TASK_VERIFY:
                 if (!is_ruleset_unchanged(d))
-                        start_helper_job(d, NFT_JOB_READ_DIGEST, NULL, 0);
+                        start_helper_job(d, NFT_JOB_READ_DIGEST, nullptr, 0);
                 else if (build_desired_table(d))
                         apply_changes(d);
                 break;
@@ -465,7 +465,7 @@ static void step_task(struct director *d)
 
 static bool is_busy(const struct director *d)
 {
-        return d->nft.job != NULL;
+        return d->nft.job != nullptr;
 }
 
 static instant counter_refresh_deadline(const struct director *d)

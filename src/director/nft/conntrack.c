@@ -65,7 +65,7 @@ static struct nft_server_connections *find_loopback_server(const struct conntrac
         for (; c && c < scan->list + scan->count && text_starts_with(c->name, prefix); c++)
                 if (text_ends_with(c->name, PATH_FORMAT("/%u", port)))
                         return c;
-        return NULL;
+        return nullptr;
 }
 
 static void parse_ip(const struct nlattr *a, sa_family_t family, struct ip *to)
@@ -79,8 +79,7 @@ static void parse_tuple_addresses(const struct nlattr *nest, struct conntrack_tu
 {
         const struct nlattr *a;
 
-        mnl_attr_for_each_nested(a, nest)
-        {
+        mnl_attr_for_each_nested (a, nest) {
                 switch (mnl_attr_get_type(a)) {
                 case CTA_IP_V4_SRC: parse_ip(a, AF_INET, &ret_tuple->from); break;
                 case CTA_IP_V4_DST: parse_ip(a, AF_INET, &ret_tuple->to); break;
@@ -94,8 +93,7 @@ static void parse_tuple_ports(const struct nlattr *nest, struct conntrack_tuple 
 {
         const struct nlattr *a;
 
-        mnl_attr_for_each_nested(a, nest)
-        {
+        mnl_attr_for_each_nested (a, nest) {
                 switch (mnl_attr_get_type(a)) {
                 case CTA_PROTO_NUM: ret_tuple->protocol = mnl_attr_get_u8(a); break;
                 case CTA_PROTO_SRC_PORT: ret_tuple->from_port = ntohs(mnl_attr_get_u16(a)); break;
@@ -108,8 +106,7 @@ static void parse_tuple(const struct nlattr *tuple, struct conntrack_tuple *ret_
 {
         const struct nlattr *a;
 
-        mnl_attr_for_each_nested(a, tuple)
-        {
+        mnl_attr_for_each_nested (a, tuple) {
                 if (mnl_attr_get_type(a) == CTA_TUPLE_IP)
                         parse_tuple_addresses(a, ret_tuple);
                 else if (mnl_attr_get_type(a) == CTA_TUPLE_PROTO)
@@ -121,12 +118,10 @@ static uint8_t parse_tcp_state(const struct nlattr *protocol_info)
 {
         const struct nlattr *tcp, *a;
 
-        mnl_attr_for_each_nested(tcp, protocol_info)
-        {
+        mnl_attr_for_each_nested (tcp, protocol_info) {
                 if (mnl_attr_get_type(tcp) != CTA_PROTOINFO_TCP)
                         continue;
-                mnl_attr_for_each_nested(a, tcp)
-                {
+                mnl_attr_for_each_nested (a, tcp) {
                         if (mnl_attr_get_type(a) == CTA_PROTOINFO_TCP_STATE)
                                 return mnl_attr_get_u8(a);
                 }
@@ -159,15 +154,14 @@ static int on_conntrack_entry(const struct nlmsghdr *message, void *user)
 {
         struct conntrack_scan *scan = user;
         const struct nfgenmsg *head = mnl_nlmsg_get_payload(message);
-        const struct nlattr *a, *original = NULL, *zone = NULL;
+        const struct nlattr *a, *original = nullptr, *zone = nullptr;
         struct conntrack_tuple asked = {0}, answered = {0};
         uint32_t status = 0, timeout_s = 0;
         uint8_t state = TCP_CONNTRACK_NONE;
         struct lb_service_key key = {0};
         char name[NFT_OBJECT_NAME_SIZE];
 
-        mnl_attr_for_each(a, message, sizeof(*head))
-        {
+        mnl_attr_for_each (a, message, sizeof(*head)) {
                 switch (mnl_attr_get_type(a)) {
                 case CTA_TUPLE_ORIG:
                         original = a;
@@ -235,7 +229,7 @@ static struct mnl_socket *open_netlink_socket(void)
 
         if (s && mnl_socket_bind(s, 0, MNL_SOCKET_AUTOPID) == -1) {
                 mnl_socket_close(s);
-                s = NULL;
+                s = nullptr;
         }
         return s;
 }

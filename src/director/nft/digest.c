@@ -61,9 +61,8 @@ static void index_attributes(const struct nlmsghdr *message, const struct nlattr
         const struct nlattr *a;
 
         for (size_t i = 0; i < ATTRIBUTES_MAX; i++)
-                by[i] = NULL;
-        mnl_attr_for_each(a, message, sizeof(struct nfgenmsg))
-        {
+                by[i] = nullptr;
+        mnl_attr_for_each (a, message, sizeof(struct nfgenmsg)) {
                 if (mnl_attr_get_type(a) < ATTRIBUTES_MAX)
                         by[mnl_attr_get_type(a)] = a;
         }
@@ -138,8 +137,7 @@ static void hash_set_element(struct digest_context *context, const struct nlattr
         uint64_t digest = context->set_name_hash;
         const struct nlattr *a;
 
-        mnl_attr_for_each_nested(a, element)
-        {
+        mnl_attr_for_each_nested (a, element) {
                 switch (mnl_attr_get_type(a)) {
                 case NFTA_SET_ELEM_KEY:
                 case NFTA_SET_ELEM_KEY_END:
@@ -156,12 +154,10 @@ static int on_elements_reply(const struct nlmsghdr *message, void *user)
         const struct nlattr *list, *element;
         struct digest_context *context = user;
 
-        mnl_attr_for_each(list, message, sizeof(struct nfgenmsg))
-        {
+        mnl_attr_for_each (list, message, sizeof(struct nfgenmsg)) {
                 if (mnl_attr_get_type(list) != NFTA_SET_ELEM_LIST_ELEMENTS)
                         continue;
-                mnl_attr_for_each_nested(element, list)
-                {
+                mnl_attr_for_each_nested (element, list) {
                         hash_set_element(context, element);
                 }
         }
@@ -273,7 +269,7 @@ static void close_socket(struct digest_context *context)
 {
         if (context->socket)
                 mnl_socket_close(context->socket);
-        context->socket = NULL;
+        context->socket = nullptr;
 }
 
 int nft_read_generation(uint32_t *ret_generation)

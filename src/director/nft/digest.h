@@ -16,5 +16,5 @@
  * errno. */
 [[nodiscard]] int nft_compute_table_digest(const char *table, uint64_t *ret_digest, uint32_t *ret_generation);
 /* Sends a request, and passes each reply to `on_message`. Returns 0 or a negative errno. */
-[[nodiscard]] int nft_netlink_query(struct mnl_socket *socket, const struct nlmsghdr *request, mnl_cb_t on_message,
-                      void *user);
+[[nodiscard]] int nft_netlink_query(struct mnl_socket *socket, const struct nlmsghdr *request,
+                                    mnl_cb_t on_message, void *user);

@@ -38,14 +38,14 @@ static void destroy_job(struct nft_job *job)
 static char *read_output(int fd)
 {
         struct stat status;
-        char *text = NULL;
+        char *text = nullptr;
 
         if (fstat(fd, &status) == -1 || status.st_size > OUTPUT_MAX)
-                return NULL;
+                return nullptr;
         text = calloc(1, (size_t)status.st_size + 1);
         if (text && pread(fd, text, (size_t)status.st_size, 0) != status.st_size) {
                 free(text);
-                return NULL;
+                return nullptr;
         }
         return text;
 }
@@ -85,8 +85,8 @@ static void on_timeout(void *user)
 static int spawn_helper(struct nft_job *job, uv_loop_t *loop, const char *program, const char *table,
                         const char *word, int input)
 {
-        char *argv[] = {(char *)program, (char *)table, (char *)word, NULL};
-        char *environment[] = {"LC_ALL=C", NULL};
+        char *argv[] = {(char *)program, (char *)table, (char *)word, nullptr};
+        char *environment[] = {"LC_ALL=C", nullptr};
         struct child_setup setup = {.loop = loop,
                                     .argv = argv,
                                     .environment = environment,
@@ -110,7 +110,7 @@ int nft_job_start(uv_loop_t *loop, const char *program, const char *table, enum 
         if (!job)
                 return -ENOMEM;
         *job = (struct nft_job){
-                .output_fd = memory_file_create("haven-nft", NULL, 0), .on_end = on_end, .user = user};
+                .output_fd = memory_file_create("haven-nft", nullptr, 0), .on_end = on_end, .user = user};
         job->timer = loop_timer_new(loop, on_timeout, job);
         auto_close int in = memory_file_create("haven-nft", input, n);
         int error = job->output_fd < 0 || in < 0 || !job->timer

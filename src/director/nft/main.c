@@ -101,7 +101,7 @@ static char *build_commands_from_stdin(const char *table)
 {
         struct nft_ruleset_options style = {.table = table};
         unsigned masquerade = 0;
-        char how[16], *text = NULL;
+        char how[16], *text = nullptr;
         size_t n = 0;
         FILE *to = open_memstream(&text, &n);
         int error = to && scanf("%15s %u\n", how, &masquerade) == 2 ? 0 : -EBADMSG;
@@ -116,7 +116,7 @@ static char *build_commands_from_stdin(const char *table)
         if (!error)
                 return text;
         free(text);
-        return NULL;
+        return nullptr;
 }
 
 /* Removes the "forget NAME" and "keep NAME" lines from `text` and adds their names to `f`. Such a line is not an
@@ -136,7 +136,7 @@ static bool extract_conntrack_flush_list(char *text, struct conntrack_flush_list
                         if (!ARRAY_RESERVE(f->list, f->capacity, f->count + 1))
                                 return false;
                         struct nft_server_connections *c = &f->list[f->count++];
-                        *c = (struct nft_server_connections){.flush = flushed != NULL};
+                        *c = (struct nft_server_connections){.flush = flushed != nullptr};
                         snprintf(c->name, sizeof(c->name), "%.*s", (int)(line + n - name), name);
                 }
                 line += whole;
@@ -178,8 +178,7 @@ static size_t parse_counters(const json_t *all, const char *table, struct nft_se
         const json_t *object, *counter;
         size_t i, count = 0;
 
-        json_array_foreach(all, i, object)
-        {
+        json_array_foreach (all, i, object) {
                 counter = json_object_get(object, "counter");
                 const char *in = json_string_value(json_object_get(counter, "table")),
                            *name = json_string_value(json_object_get(counter, "name"));
@@ -228,7 +227,7 @@ static int list_counters(struct nft_ctx *nft, const char *table)
         int error = run_nft_commands(nft, "list counters", "cannot read the nftables counters");
         if (error)
                 return error;
-        all = json_loads(nft_ctx_get_output_buffer(nft), 0, NULL);
+        all = json_loads(nft_ctx_get_output_buffer(nft), 0, nullptr);
         error = print_server_counters(json_object_get(all, "nftables"), table);
         json_decref(all);
         return error;

@@ -59,7 +59,7 @@ static int parse_server_line(const char *line, struct virtual_service *to)
 
 int nft_protocol_read_table(FILE *from, struct lb_table *ret_table)
 {
-        struct virtual_service *service = NULL;
+        struct virtual_service *service = nullptr;
         char line[LINE_SIZE];
         bool whole = false;
         int error = 0;
@@ -72,7 +72,7 @@ int nft_protocol_read_table(FILE *from, struct lb_table *ret_table)
                 error = text_starts_with(line, "server ") ? parse_server_line(line, service)
                                                           : parse_service_line(line, ret_table, &service);
         }
-        if (!error && (!whole || !lb_table_sort(ret_table, NULL)))
+        if (!error && (!whole || !lb_table_sort(ret_table, nullptr)))
                 error = -EBADMSG;
         if (error)
                 lb_table_free(ret_table);

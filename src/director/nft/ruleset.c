@@ -70,7 +70,7 @@ bool nft_supports_service(const struct virtual_service *s, char why[static NFT_E
 {
         char key[SERVICE_KEY_TEXT_SIZE];
         char limit[48], scheduler[SCHEDULER_SIZE + 16];
-        const char *no = NULL;
+        const char *no = nullptr;
         size_t maximum = uses_hash_scheduler(s) ? NFT_HASHED_SERVERS_MAX : NFT_SERVERS_MAX;
 
         snprintf(scheduler, sizeof(scheduler), "the scheduler %s", s->scheduler);
@@ -574,7 +574,7 @@ static bool has_same_servers(const struct virtual_service *a, const struct virtu
         for (size_t i = 0; i < a->count; i++) {
                 const struct real_server *other =
                         lb_service_find_server(b, &a->server[i].ip, a->server[i].port);
-                *ret_members &= other != NULL;
+                *ret_members &= other != nullptr;
                 same = same && other && lb_server_settings_equal(&a->server[i], other);
         }
         return same;

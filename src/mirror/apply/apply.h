@@ -242,8 +242,8 @@ int apply_stage_from_base(struct applier *c, const struct queued_change *w, uint
 [[nodiscard]] int apply_create_staged_file(const struct applier *c, uint64_t number);
 /* Verifies the new file's hash, sets its attributes and closes `fd`. Removes the file if `error` is set or
  * any step fails. Returns 0 or a negative errno. */
-[[nodiscard]] int apply_finish_staged_file(struct applier *c, int fd, const struct queued_change *w, uint64_t number,
-                             int error);
+[[nodiscard]] int apply_finish_staged_file(struct applier *c, int fd, const struct queued_change *w,
+                                           uint64_t number, int error);
 /* Removes the file named `number` from the staging directory. */
 void apply_remove_staged_file(const struct applier *c, uint64_t number);
 #define APPLY_SYNC_FILES_MAX 128 /* maximum number of files that apply_sync_staged_files() has open at once */
@@ -262,7 +262,8 @@ bool apply_file_matches_manifest(const struct manifest_row *r, const struct stat
 #define CTIME_LINKS_CHANGED (-1)
 /* Opens the file for reading if it still matches its manifest row. Returns a descriptor or a negative
  * errno. */
-[[nodiscard]] int apply_open_if_unchanged(const struct applier *c, const char *dir, const struct manifest_row *r);
+[[nodiscard]] int apply_open_if_unchanged(const struct applier *c, const char *dir,
+                                          const struct manifest_row *r);
 /* Returns true if a local file has the content with this hash. Replaced files that are still kept in the work
  * area count too. */
 bool apply_has_local_content(struct applier *c, const uint8_t hash[static MIRROR_HASH_SIZE]);

@@ -79,7 +79,7 @@ int patch_stage(struct applier *c, const struct queued_change *w, uint64_t numbe
 /* Returns UPDATE_IN_PLACE if the file in the tree has been patched; `*ret_file` must then be recorded in the
  * manifest. Returns 0 if the staged file is now a complete new file on disk, or else a negative errno. */
 [[nodiscard]] int patch_apply(struct applier *c, const struct queued_change *w, uint64_t number,
-                struct installed_file *ret_file);
+                              struct installed_file *ret_file);
 /* Undoes a patch that a crash has interrupted. Returns 0, or a negative errno if a file might remain partly patched. */
 [[nodiscard]] int patch_recover(const struct mirror_tree *tree);
 /* Waits until no file is partly patched, and blocks further patches. */

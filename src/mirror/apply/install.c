@@ -177,7 +177,7 @@ static bool remove_recursively(struct applier *c, int fd, const char *name, cons
  * gets no change notifications cannot tell corrupted content from a real write. */
 static bool may_be_corrupted_content(const struct item *old, const struct item *new)
 {
-        return new &&new->type == ITEM_FILE && old->type == ITEM_FILE && old->size == new->size &&
+        return new && new->type == ITEM_FILE && old->type == ITEM_FILE && old->size == new->size &&
                old->mtime == new->mtime && !item_same_content(old, new) &&
                (old->mode != new->mode || old->uid != new->uid || old->gid != new->gid);
 }
@@ -216,7 +216,7 @@ static void dispose_old_entry(struct applier *c, const char *file, uint64_t numb
                                           matches_manifest_row(old, before, &after) && !has_writer(at, file)};
         if (r.matches_manifest) {
                 r.has_content = old->item.type == ITEM_FILE && old->item.size > 0;
-                r.same_content = new &&item_same_content(&old->item, new) &&
+                r.same_content = new && item_same_content(&old->item, new) &&
                                  (new->type == ITEM_FILE || item_equal(&old->item, new));
                 r.missing_on_primary =
                         is_missing_on_primary(c, path, old) || may_be_corrupted_content(&old->item, new);
@@ -225,7 +225,7 @@ static void dispose_old_entry(struct applier *c, const char *file, uint64_t numb
                 r.matches_manifest = r.same_content = true;
         }
         /* A power cut leaves the files empty that were written just before it. Nothing in them can be lost. */
-        if (S_ISREG(after.st_mode) && after.st_size == 0 && new &&new->type == ITEM_FILE &&
+        if (S_ISREG(after.st_mode) && after.st_size == 0 && new && new->type == ITEM_FILE &&
             !has_writer(at, file))
                 r.matches_manifest = r.same_content = true;
         switch (apply_choose_old_file_disposal(&c->primary_history, c->timeline, &r)) {
@@ -354,8 +354,8 @@ static int dispose_old_entry_cross_device(struct applier *c, int fd, const char 
         if (matches_manifest_row(old, before, &original))
                 row.inode = as_known.st_ino = moved.st_ino;
         else
-                old = NULL;
-        dispose_old_entry(c, file, number, path, old ? &row : NULL, &as_known, new, published);
+                old = nullptr;
+        dispose_old_entry(c, file, number, path, old ? &row : nullptr, &as_known, new, published);
         return error;
 }
 
@@ -405,8 +405,8 @@ static int exchange_cross_device(struct cross_device_install *s, uint64_t number
         int error = exchange_guard_verify(c, s->fd, s->name, s->fd, w->name);
         bool known = manifest_get(c->manifest, w->dir, w->name, &old);
         c->needs_rescan |=
-                dispose_old_entry_cross_device(c, s->fd, s->name, number, path, known ? &old : NULL, &before,
-                                               &w->item, published) < 0;
+                dispose_old_entry_cross_device(c, s->fd, s->name, number, path, known ? &old : nullptr,
+                                               &before, &w->item, published) < 0;
         return error;
 }
 
@@ -526,7 +526,7 @@ int apply_install_entry(struct applier *c, const struct queued_change *w, uint64
                          write_protect_begin_removal(c->tree, c->exclude, path);
         if (error == -EEXIST) {
                 bool known = manifest_get(c->manifest, w->dir, w->name, &old);
-                error = swap_new_and_old_entry(c, fd, w, number, file, known ? &old : NULL, published);
+                error = swap_new_and_old_entry(c, fd, w, number, file, known ? &old : nullptr, published);
         }
         if (error == -EXDEV)
                 error = install_cross_device(c, fd, w, number, file, published);
@@ -555,7 +555,7 @@ static int move_to_swap_dir(struct applier *c, int fd, const char *name, const c
 static bool has_unreplicable_entries(struct applier *c, const char *path)
 {
         auto_closedir DIR *d =
-                tree_is_mount(c->tree, "", path) ? NULL : tree_open_stream(c->tree->root, path);
+                tree_is_mount(c->tree, "", path) ? nullptr : tree_open_stream(c->tree->root, path);
         bool others = !d || detect_database_directory(dirfd(d), ".");
         char below[ITEM_PATH_SIZE];
 
@@ -580,7 +580,7 @@ static int remove_directory(struct applier *c, int fd, const struct queued_chang
                 return -EBUSY;
         if (c->disk_full) /* The remaining files may be waiting for space in the quarantine. */
                 return -ENOSPC;
-        return remove_file(c, fd, w->name, path, NULL, published);
+        return remove_file(c, fd, w->name, path, nullptr, published);
 }
 
 static int remove_file(struct applier *c, int fd, const char *name, const char *path,
@@ -595,9 +595,9 @@ static int remove_file(struct applier *c, int fd, const char *name, const char *
                 return -errno;
         if (renameat2(fd, name, c->tree->work_fd[WORK_DIR_SWAP], file, RENAME_NOREPLACE) == -1)
                 return errno == EXDEV ? dispose_old_entry_cross_device(c, fd, name, number, path, old,
-                                                                       &before, NULL, published)
+                                                                       &before, nullptr, published)
                                       : -errno;
-        dispose_old_entry(c, file, number, path, old, &before, NULL, published);
+        dispose_old_entry(c, file, number, path, old, &before, nullptr, published);
         return 0;
 }
 

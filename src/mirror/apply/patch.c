@@ -138,7 +138,7 @@ static int create_patch(struct applier *c, const struct queued_change *w, uint64
         if (!error && !p.is_exact)
                 error = verify_patch(c, &p, &w->item);
         if (!error && old->item.size > w->item.size)
-                error = patch_add(&p, w->item.size, NULL, old->item.size - w->item.size);
+                error = patch_add(&p, w->item.size, nullptr, old->item.size - w->item.size);
         if (error)
                 apply_remove_staged_file(c, number);
         return error;
@@ -434,7 +434,7 @@ int patch_recover_main(char *const *state_dirs)
 
         for (; *state_dirs; state_dirs++) {
                 glob_t links = {0};
-                (void)glob(PATH_FORMAT("%s/*" LINK_SUFFIX, *state_dirs), 0, NULL, &links);
+                (void)glob(PATH_FORMAT("%s/*" LINK_SUFFIX, *state_dirs), 0, nullptr, &links);
                 for (size_t i = 0; i < links.gl_pathc; i++)
                         if (!recover_registered_tree(links.gl_pathv[i]))
                                 status = EXIT_FAILURE;

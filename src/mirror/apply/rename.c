@@ -30,7 +30,7 @@ static FILE *open_journal(const struct applier *c, int flags, const char *mode)
 {
         int fd = openat(c->tree->work_fd[WORK_DIR_STAGING], JOURNAL_NAME, flags | O_NOFOLLOW | O_CLOEXEC,
                         0600);
-        FILE *f = fd == -1 ? NULL : fdopen(fd, mode);
+        FILE *f = fd == -1 ? nullptr : fdopen(fd, mode);
 
         if (!f && fd != -1)
                 close(fd);
@@ -46,7 +46,7 @@ static bool append_journal_record(struct applier *c, char type, const struct que
 
         if (!m->journal)
                 m->journal = open_journal(c, O_WRONLY | O_CREAT | O_APPEND, "a");
-        m->unsynced = m->journal != NULL;
+        m->unsynced = m->journal != nullptr;
         if (m->journal && item_path_join(w->dir, w->name, path) &&
             fprintf(m->journal, "%c%s%c%s%c", type, path, '\0', old, '\0') > 0)
                 return true;
@@ -69,7 +69,7 @@ void rename_end_batch(struct applier *c)
         struct rename_state *m = &c->renames;
 
         cleanup_fclose(&m->journal);
-        m->journal = NULL;
+        m->journal = nullptr;
         m->unsynced = m->reusable_listed = false;
 }
 
@@ -197,7 +197,7 @@ void rename_record_held_file(struct applier *c, uint64_t number, const struct it
 bool rename_reuse_shorter_file(struct applier *c, const struct queued_change *w, uint64_t number,
                                uint64_t min_size, struct rename_source *ret_file)
 {
-        struct recently_replaced_file *best = NULL;
+        struct recently_replaced_file *best = nullptr;
 
         build_rename_source_list_once(c);
         bool listed = manifest_find_shorter_rename_source(c->manifest, min_size, w->item.size, ret_file);
@@ -264,7 +264,7 @@ static void unlink_reused_held_files(struct applier *c)
         for (const struct dirent *e; (e = directory_next(d));)
                 if (tree_stat(c->tree, at, e->d_name, &held) == 0 && S_ISREG(held.st_mode) &&
                     held.st_nlink == 2 && is_inode_in_tree(c, held.st_ino) && unlinkat(at, e->d_name, 0) == 0)
-                        manifest_remove_held_file(c->manifest, strtoull(e->d_name, NULL, 10));
+                        manifest_remove_held_file(c->manifest, strtoull(e->d_name, nullptr, 10));
 }
 
 /* Updates the ctime in the file's manifest row, because adding and removing links has changed it. */
@@ -344,7 +344,7 @@ static bool finish_rename(struct applier *c, const char *new, const char *old, b
 
 void rename_finish_pending(struct applier *c, bool abandoned)
 {
-        char *new = NULL, *old = NULL;
+        char *new = nullptr, *old = nullptr;
         size_t new_size = 0, old_size = 0;
         bool settled = true;
 

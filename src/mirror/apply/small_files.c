@@ -72,7 +72,7 @@ static void *run_helper_thread(void *user)
                 if (!create_next_file(s))
                         pthread_cond_wait(&s->cond, &s->lock);
         pthread_mutex_unlock(&s->lock);
-        return NULL;
+        return nullptr;
 }
 
 void small_files_begin(struct small_files *s, const struct applier *c)
@@ -80,8 +80,8 @@ void small_files_begin(struct small_files *s, const struct applier *c)
         s->applier = c;
         s->count = s->next = s->open_count = s->bytes = 0;
         s->helper_running = s->stopping = false;
-        pthread_mutex_init(&s->lock, NULL);
-        pthread_cond_init(&s->cond, NULL);
+        pthread_mutex_init(&s->lock, nullptr);
+        pthread_cond_init(&s->cond, nullptr);
 }
 
 void small_files_add(struct small_files *s, const struct queued_change *w, struct reader *content)
@@ -101,7 +101,7 @@ void small_files_add(struct small_files *s, const struct queued_change *w, struc
                 return;
         hash_begin(c->hash);
         hash_add(c->hash, bytes, size);
-        f.bytes = apply_hash_matches(c, &w->item) ? malloc(size) : NULL;
+        f.bytes = apply_hash_matches(c, &w->item) ? malloc(size) : nullptr;
         if (!f.bytes || item_copy(&w->item, &f.item) < 0) {
                 free(f.bytes);
                 return;
@@ -113,7 +113,7 @@ void small_files_add(struct small_files *s, const struct queued_change *w, struc
         pthread_cond_signal(&s->cond);
         pthread_mutex_unlock(&s->lock);
         if (s->count == HELPER_MIN_FILES && c->tree->has_ordered_writes)
-                s->helper_running = pthread_create(&s->helper, NULL, run_helper_thread, s) == 0;
+                s->helper_running = pthread_create(&s->helper, nullptr, run_helper_thread, s) == 0;
 }
 
 static int compare_version(const void *version, const void *file)
@@ -127,7 +127,7 @@ struct small_file *small_files_find(struct small_files *s, const struct queued_c
 {
         struct small_file *f = bsearch(&w->stamp.version, s->file, s->count, sizeof(*f), compare_version);
 
-        return f && item_equal(&f->item, &w->item) ? f : NULL;
+        return f && item_equal(&f->item, &w->item) ? f : nullptr;
 }
 
 int small_files_take(struct small_files *s, struct small_file *f)
@@ -154,7 +154,7 @@ void small_files_end(struct small_files *s)
         pthread_cond_broadcast(&s->cond);
         pthread_mutex_unlock(&s->lock);
         if (s->helper_running)
-                pthread_join(s->helper, NULL);
+                pthread_join(s->helper, nullptr);
         for (size_t i = 0; i < s->count; i++) {
                 cleanup_close(&s->file[i].fd);
                 free(s->file[i].bytes);

@@ -109,7 +109,7 @@ static int finish_partly_hashed_file(struct applier *c, int fd, const struct que
         if (!error && !apply_hash_matches(c, &w->item))
                 error = -ESTALE;
         if (!error && w->item.size >= APPLY_LARGE_FILE_BYTES)
-                hash_save_state(c->hash, NULL);
+                hash_save_state(c->hash, nullptr);
         if (!error)
                 error = apply_file_attributes(fd, &w->item);
         cleanup_close(&fd);

@@ -64,12 +64,12 @@ static const struct symlink_target *add_target(struct symlink_search *s, const c
         struct symlink_target *t = malloc(sizeof(*t) + size);
 
         if (!t)
-                return NULL;
+                return nullptr;
         *t = (struct symlink_target){.path = memcpy(t + 1, path, size)};
         struct symlink_target **found = tsearch(t, &s->targets, compare_by_path);
         if (!found || *found != t)
                 free(t);
-        return found ? *found : NULL;
+        return found ? *found : nullptr;
 }
 
 static bool collect_link(void *user, const struct queued_change *w)
@@ -81,7 +81,7 @@ static bool collect_link(void *user, const struct queued_change *w)
                 return true;
         const struct symlink_target *target = add_target(s, path);
         size_t dir_size = strlen(w->dir) + 1, name_size = strlen(w->name) + 1;
-        struct queued_symlink *l = target ? malloc(sizeof(*l) + dir_size + name_size) : NULL;
+        struct queued_symlink *l = target ? malloc(sizeof(*l) + dir_size + name_size) : nullptr;
         if (!l)
                 return false;
         *l = (struct queued_symlink){.next = s->links, .target = target, .order = w->sort_key};

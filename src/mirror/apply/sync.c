@@ -105,14 +105,14 @@ static void *run_background_sync(void *user)
         c->bg_sync_error = tree_sync_file_system(c->tree);
         c->bg_sync_duration = span_between(began, instant_now());
         atomic_store(&c->bg_sync_done, true);
-        return NULL;
+        return nullptr;
 }
 
 static void start_background_sync(struct applier *c)
 {
         atomic_store(&c->bg_sync_done, false);
         c->bg_sync_position = c->unsynced_position;
-        c->sync_running = pthread_create(&c->sync_thread, NULL, run_background_sync, c) == 0;
+        c->sync_running = pthread_create(&c->sync_thread, nullptr, run_background_sync, c) == 0;
         if (c->sync_running)
                 c->needs_sync = false;
         else
@@ -121,7 +121,7 @@ static void start_background_sync(struct applier *c)
 
 static void finish_background_sync(struct applier *c)
 {
-        pthread_join(c->sync_thread, NULL);
+        pthread_join(c->sync_thread, nullptr);
         c->sync_running = false;
         c->sync_duration = c->bg_sync_duration;
         if (c->bg_sync_error)

@@ -58,7 +58,7 @@ static struct transfer *find_slot(struct transfers *all, const char *dir, const 
         for (struct transfer *t = all->slot; t < all->slot + TRANSFERS_MAX; t++)
                 if (strcmp(t->name, name) == 0 && strcmp(t->dir, dir) == 0)
                         return t;
-        return NULL;
+        return nullptr;
 }
 
 /* Assigns the slot `t` to the path, or a new slot if `t` is NULL. Returns NULL if all slots are in use. */
@@ -70,7 +70,7 @@ static struct transfer *claim_slot(struct transfers *all, struct transfer *t, co
                         if (!is_incomplete(all, s) && (!t || s->used_ms < t->used_ms))
                                 t = s;
                 if (!t)
-                        return NULL;
+                        return nullptr;
                 free_slot(t);
                 t->since_version = all->received_version;
         }
@@ -93,7 +93,7 @@ static struct transfer *find_renamed_slot(struct applier *c, const struct queued
                      memcmp(t->first_hash, w->item.hash, MIRROR_HASH_SIZE) == 0) &&
                     (!is_incomplete(all, t) || change_queue_has_deletion(c->manifest, t->dir, t->name)))
                         return t;
-        return NULL;
+        return nullptr;
 }
 
 /* --- Fetching --- */
@@ -144,7 +144,7 @@ static int fetch_slice(struct applier *c, struct transfer *t, const struct queue
                 close(t->fd);
         if (error)
                 return error;
-        hash_save_state(c->hash, continues ? t->hash : NULL);
+        hash_save_state(c->hash, continues ? t->hash : nullptr);
         hash_end(c->hash, t->hash);
         t->end = end;
         return 0;
@@ -166,7 +166,7 @@ int transfer_fetch_tail(struct applier *c, const struct queued_change *w, uint64
         if (all->slice_ms == 0)
                 return -ENOENT;
         t = claim_slot(all, t || offset ? t : find_renamed_slot(c, w), w->dir, w->name);
-        if (!t && (all->waiting >= WAITING_MAX || count_running(all, NULL) == 0 || !is_new(c, w)))
+        if (!t && (all->waiting >= WAITING_MAX || count_running(all, nullptr) == 0 || !is_new(c, w)))
                 return -ENOENT;
         if (!t) {
                 all->waiting++;
@@ -313,7 +313,7 @@ int transfer_end_batch(struct applier *c)
 
 bool transfer_is_due(const struct transfers *all)
 {
-        return all->unfinished > 0 || count_running(all, NULL) > 0;
+        return all->unfinished > 0 || count_running(all, nullptr) > 0;
 }
 
 bool transfer_has_begun(struct applier *c, const struct queued_change *w)

@@ -116,10 +116,10 @@ static bool exceeds_limit(int fd, const char *path, const char *names, ssize_t n
         for (const char *at = names; n > 0 && at < names + n; at += strlen(at) + 1) {
                 if (!attributes_is_replicated(at))
                         continue;
-                ssize_t size = path ? lgetxattr(path, at, NULL, 0) : fgetxattr(fd, at, NULL, 0);
+                ssize_t size = path ? lgetxattr(path, at, nullptr, 0) : fgetxattr(fd, at, nullptr, 0);
                 total += size < 0 ? 0 : strlen(at) + 3 + (size_t)size;
         }
-        return total > ITEM_EXTRA_MAX || (n > 0 && list_names(fd, path, NULL, 0) > XATTR_LIST_MAX);
+        return total > ITEM_EXTRA_MAX || (n > 0 && list_names(fd, path, nullptr, 0) > XATTR_LIST_MAX);
 }
 
 /* Updates the entry of a file in `haven mirror list`. Returns true if the file has a security attribute. */
@@ -127,10 +127,10 @@ static bool check_xattrs(int fd, const char *path, const char *dir, const char *
 {
         char names[XATTR_LIST_MAX];
         ssize_t n = attributes_list_names(fd, path, names);
-        const char *found = NULL;
+        const char *found = nullptr;
 
         for (const char *at = names; n > 0 && at < names + n && !found; at += strlen(at) + 1)
-                found = attributes_is_security(at) ? at : NULL;
+                found = attributes_is_security(at) ? at : nullptr;
         backlog_clear(BACKLOG_ATTRIBUTES, dir, name);
         if (exceeds_limit(fd, path, names, n))
                 backlog_set(
@@ -142,7 +142,7 @@ static bool check_xattrs(int fd, const char *path, const char *dir, const char *
                         BACKLOG_ATTRIBUTES, dir, name, BACKLOG_SKIPPED,
                         "is replicated without its attribute %s; set security-attributes = replicate to include it",
                         found);
-        return found != NULL;
+        return found != nullptr;
 }
 
 static bool check_xattrs_at(int fd, const char *dir, const char *name)
@@ -152,7 +152,7 @@ static bool check_xattrs_at(int fd, const char *dir, const char *name)
 
 void attributes_report_unreplicated_fd(int file, const char *dir, const char *name)
 {
-        (void)check_xattrs(file, NULL, dir, name);
+        (void)check_xattrs(file, nullptr, dir, name);
 }
 
 void attributes_report_unreplicated(int fd, const char *dir, const char *name)

@@ -93,7 +93,7 @@ int apply_file_attributes(int fd, const struct item *is)
 
 static int make_directory(int at, const char *name, const struct item *is)
 {
-        auto_closedir DIR *d = mkdirat(at, name, 0700) == 0 ? tree_open_stream(at, name) : NULL;
+        auto_closedir DIR *d = mkdirat(at, name, 0700) == 0 ? tree_open_stream(at, name) : nullptr;
         struct stat st;
 
         if (!d || fstat(dirfd(d), &st) == -1)
@@ -143,7 +143,7 @@ int entry_copy_file(int from, int to_dir, const char *to, uint64_t size_max)
         int error = fd == -1 ? -errno : read_item(from, &is);
 
         if (!error && ioctl(fd, FICLONE, from) == -1)
-                error = is.size > size_max ? -EFBIG : apply_clone_or_copy(NULL, from, fd, is.size);
+                error = is.size > size_max ? -EFBIG : apply_clone_or_copy(nullptr, from, fd, is.size);
         return error ? error : entry_create(to_dir, to, &is, fd);
 }
 

@@ -42,7 +42,7 @@ static struct id_mapping *find_mapping(const struct id_map *o, bool is_group, ui
         key.primary.is_group = is_group;
         key.primary.id = id;
         struct id_mapping **found = tfind(&key, &o->index, compare_by_id);
-        return found ? *found : NULL;
+        return found ? *found : nullptr;
 }
 
 static struct id_mapping *add_mapping(struct id_map *o, bool is_group, uint32_t id)
@@ -57,7 +57,7 @@ static struct id_mapping *add_mapping(struct id_map *o, bool is_group, uint32_t 
         if (!owner || !tsearch(owner, &o->index, compare_by_id)) {
                 free(owner);
                 o->unresolved = true;
-                return NULL;
+                return nullptr;
         }
         o->first = owner;
         return owner;
@@ -244,7 +244,7 @@ void id_map_translate(const struct id_map *o, struct item *is)
 
 int id_map_reverse_lookup(struct id_map *o, struct identity *i)
 {
-        const struct id_mapping *origin = NULL;
+        const struct id_mapping *origin = nullptr;
 
         for (const struct id_mapping *w = o->first; w; w = w->next) {
                 if (w->primary.is_group != i->is_group || w->local_id != i->id)

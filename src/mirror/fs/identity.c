@@ -55,8 +55,8 @@ static int compare_lookups(const void *x, const void *y)
 /* Queries the name service. Returns 0, ENOENT, or another errno. */
 static int query_name_service(bool by_name, struct identity *i, char *buffer, size_t size)
 {
-        struct passwd user, *u = NULL;
-        struct group group, *g = NULL;
+        struct passwd user, *u = nullptr;
+        struct group group, *g = nullptr;
         int error;
 
         if (i->is_group)
@@ -110,11 +110,11 @@ static struct cached_identity_lookup *add_lookup(const struct cached_identity_lo
         struct cached_identity_lookup *q = malloc(sizeof(*q));
 
         if (!q)
-                return NULL;
+                return nullptr;
         *q = *key;
         if (!tsearch(q, &cache.index, compare_lookups)) {
                 free(q);
-                return NULL;
+                return nullptr;
         }
         *(cache.last ? &cache.last->next : &cache.first) = q;
         cache.last = q;
@@ -136,7 +136,7 @@ static void resolve_overflow_lookup(void)
 static void *run_lookup_thread(void *user)
 {
         struct timespec due = deadline_after(REFRESH_INTERVAL_S);
-        struct cached_identity_lookup *again = NULL;
+        struct cached_identity_lookup *again = nullptr;
         instant began = instant_now();
 
         pthread_mutex_lock(&cache.lock);
@@ -160,7 +160,7 @@ static void *run_lookup_thread(void *user)
                         due = deadline_after(REFRESH_INTERVAL_S);
                 }
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Looks up an ID while the cache is full, using the single spare entry `cache.overflow`. The caller holds the
@@ -177,12 +177,12 @@ static const struct cached_identity_lookup *request_overflow_lookup(const struct
                 if (cache.overflow_requested)
                         continue;
                 if (asked && compare_lookups(&cache.overflow, key) == 0)
-                        return cache.overflow.result == IDENTITY_NOT_FOUND ? &cache.overflow : NULL;
+                        return cache.overflow.result == IDENTITY_NOT_FOUND ? &cache.overflow : nullptr;
                 cache.overflow = *key;
                 cache.overflow_requested = asked = true;
                 pthread_cond_broadcast(&cache.cond);
         } while (pthread_cond_clockwait(&cache.cond, &cache.lock, CLOCK_MONOTONIC, until) == 0);
-        return NULL;
+        return nullptr;
 }
 
 static enum identity_result find_identity(bool by_name, struct identity *i, bool wait)
@@ -191,13 +191,13 @@ static enum identity_result find_identity(bool by_name, struct identity *i, bool
         struct timespec until = deadline_after(LOOKUP_TIMEOUT_S);
 
         pthread_mutex_lock(&cache.lock);
-        cache.started = cache.started || mirror_start_thread(run_lookup_thread, NULL) == 0;
+        cache.started = cache.started || mirror_start_thread(run_lookup_thread, nullptr) == 0;
         struct cached_identity_lookup **known = tfind(&key, &cache.index, compare_lookups);
         const struct cached_identity_lookup *q = known ? *known
                                                  : by_name || cache.count < IDENTITY_CACHE_MAX
                                                          ? add_lookup(&key)
                                                  : wait ? request_overflow_lookup(&key, &until)
-                                                        : NULL;
+                                                        : nullptr;
         while (q && wait && q->result == IDENTITY_PENDING)
                 wait = pthread_cond_clockwait(&cache.cond, &cache.lock, CLOCK_MONOTONIC, &until) == 0;
         enum identity_result result = q ? q->result : IDENTITY_PENDING;

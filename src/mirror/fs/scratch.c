@@ -42,7 +42,7 @@ static struct {
 
 bool scratch_is_at(const char *path)
 {
-        return getxattr(path, MARKER_XATTR, NULL, 0) >= 0;
+        return getxattr(path, MARKER_XATTR, nullptr, 0) >= 0;
 }
 
 bool scratch_is_active(const char *path)
@@ -135,8 +135,8 @@ static void seal_removed_layer(void)
                 layer.unsealed < 0 ? -1 : fspick(layer.unsealed, "", FSPICK_EMPTY_PATH | FSPICK_CLOEXEC);
 
         if (context == -1 ||
-            (fsconfig(context, FSCONFIG_SET_FLAG, "ro", NULL, 0) == 0 &&
-             fsconfig(context, FSCONFIG_CMD_RECONFIGURE, NULL, NULL, 0) == 0) ||
+            (fsconfig(context, FSCONFIG_SET_FLAG, "ro", nullptr, 0) == 0 &&
+             fsconfig(context, FSCONFIG_CMD_RECONFIGURE, nullptr, nullptr, 0) == 0) ||
             errno != EBUSY)
                 cleanup_close(&layer.unsealed);
         layer.has_writer = layer.unsealed >= 0;
@@ -204,7 +204,7 @@ int scratch_hook_main(void)
         static const char request[] = "{\"operation\":\"scratch\"}";
         glob_t found;
 
-        if (glob(PATH_RUN_DEFAULT "/mirror.*.sock", 0, NULL, &found) != 0)
+        if (glob(PATH_RUN_DEFAULT "/mirror.*.sock", 0, nullptr, &found) != 0)
                 return EXIT_SUCCESS;
         for (char **path = found.gl_pathv; *path; path++) {
                 auto_close int fd = socket_connect_unix(*path, SOCK_SEQPACKET | SOCK_NONBLOCK, SPAN_ZERO);

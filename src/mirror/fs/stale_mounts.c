@@ -92,7 +92,7 @@ static bool is_declared_read_only(const struct service *s, const char *target)
 
         if (!read_systemd_unit_property(s, "ReadOnlyPaths", paths))
                 return true;
-        for (const char *path = strtok_r(paths, " ", &rest); path; path = strtok_r(NULL, " ", &rest))
+        for (const char *path = strtok_r(paths, " ", &rest); path; path = strtok_r(nullptr, " ", &rest))
                 if (is_same_path(PATH_FOR_PROCESS(s->pid, target),
                                  PATH_FOR_PROCESS(s->pid, path + strspn(path, "-+"))))
                         return true;
@@ -125,7 +125,7 @@ static void rebind_path(const struct service *s, const char *source, const char 
             !shares_main_process_namespace(s))
                 return;
         if (systemd_run((struct systemd_options){.limit = SPAN_FOREVER},
-                        SYSTEMD_WORDS("bind", "--", s->result->unit, source, target), NULL) &&
+                        SYSTEMD_WORDS("bind", "--", s->result->unit, source, target), nullptr) &&
             !is_read_only_for(s->pid, target))
                 log_info("%s: restored the write access of %s to %s", s->tree, s->result->unit, target);
 }
@@ -161,11 +161,11 @@ static void restore_unit_write_access(int pid, const char *tree, struct unit_pat
         if (!find_systemd_unit_of_process(pid, ret->unit) ||
             !read_systemd_unit_property(&s, "ReadWritePaths", paths))
                 return;
-        for (const char *path = strtok_r(paths, " ", &rest); path; path = strtok_r(NULL, " ", &rest))
-                restore_path_write_access(&s, path, NULL);
+        for (const char *path = strtok_r(paths, " ", &rest); path; path = strtok_r(nullptr, " ", &rest))
+                restore_path_write_access(&s, path, nullptr);
         if (!read_systemd_unit_property(&s, "BindPaths", paths))
                 return;
-        for (char *mount = strtok_r(paths, " ", &rest); mount; mount = strtok_r(NULL, " ", &rest)) {
+        for (char *mount = strtok_r(paths, " ", &rest); mount; mount = strtok_r(nullptr, " ", &rest)) {
                 const char *source = strsep(&mount, ":"), *target = strsep(&mount, ":");
                 if (target && target[0] == '/')
                         restore_path_write_access(&s, source, target);
@@ -372,10 +372,10 @@ static void *search_processes(void *user)
         struct process_search s = {.root = open(search_state.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
         bool ready = s.root != -1 && realpath(search_state.path, s.path) &&
                      fstat(s.root, &s.root_stat) == 0 && find_mirrored_directory_mount(&s);
-        auto_closedir DIR *d = ready ? proc_open_all() : NULL;
+        auto_closedir DIR *d = ready ? proc_open_all() : nullptr;
 
         search_state.cause[0] = '\0';
-        search_state.complete = d != NULL;
+        search_state.complete = d != nullptr;
         for (pid_t pid; (pid = proc_next_pid(d));)
                 check_process_for_stale_mount(&s, pid);
         if (!search_state.cause[0] && scratch_has_writer())
@@ -384,13 +384,13 @@ static void *search_processes(void *user)
                         "a program that opened a file during a package upgrade still writes to the overlay instead of the directory");
         cleanup_close(&s.root);
         atomic_store(&search_state.done, true);
-        return NULL;
+        return nullptr;
 }
 
 void stale_mounts_check(const char *path, bool is_primary)
 {
         if (search_state.running && atomic_load(&search_state.done)) {
-                pthread_join(search_state.thread, NULL);
+                pthread_join(search_state.thread, nullptr);
                 search_state.running = false;
                 search_state.clean = search_state.complete && !search_state.cause[0];
                 search_state.next_ms = mirror_now_ms() + SEARCH_INTERVAL_MS;
@@ -406,5 +406,5 @@ void stale_mounts_check(const char *path, bool is_primary)
                 return;
         search_state.path = path;
         atomic_store(&search_state.done, false);
-        search_state.running = pthread_create(&search_state.thread, NULL, search_processes, NULL) == 0;
+        search_state.running = pthread_create(&search_state.thread, nullptr, search_processes, nullptr) == 0;
 }

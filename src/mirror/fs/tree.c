@@ -264,7 +264,7 @@ int tree_probe(int fd)
 {
         static const char name[] = "trusted.haven.probe";
 
-        if (fgetxattr(fd, name, NULL, 0) == -1 && errno == EIO)
+        if (fgetxattr(fd, name, nullptr, 0) == -1 && errno == EIO)
                 return -EIO;
         return fremovexattr(fd, name) == -1 && (errno == EIO || errno == EROFS) ? -errno : 0;
 }
@@ -322,7 +322,7 @@ int tree_open_parent(int at, const char *path, const char **ret_name)
 DIR *tree_open_stream(int at, const char *dir)
 {
         int fd = tree_open_below(at, dir);
-        DIR *stream = fd < 0 ? NULL : fdopendir(fd);
+        DIR *stream = fd < 0 ? nullptr : fdopendir(fd);
 
         if (!stream)
                 cleanup_close(&fd);
@@ -536,10 +536,10 @@ static ssize_t encode_xattrs(int fd, char *const *name, size_t count, uint8_t *t
 int tree_get_xattrs(int fd, uint8_t **ret_extra, size_t *ret_size)
 {
         char names[XATTR_LIST_MAX];
-        ssize_t n = attributes_list_names(fd, NULL, names);
+        ssize_t n = attributes_list_names(fd, nullptr, names);
         size_t count = 0;
 
-        *ret_extra = NULL;
+        *ret_extra = nullptr;
         *ret_size = 0;
         if (n <= 0)
                 return (int)n;
@@ -551,7 +551,7 @@ int tree_get_xattrs(int fd, uint8_t **ret_extra, size_t *ret_size)
                         name[count++] = at;
         /* In this order, the capabilities and ACLs get their space before the user attributes. */
         qsort(name, count, sizeof(*name), compare_by_name);
-        uint8_t *extra = count > 0 ? malloc(ITEM_EXTRA_MAX) : NULL;
+        uint8_t *extra = count > 0 ? malloc(ITEM_EXTRA_MAX) : nullptr;
         n = extra ? encode_xattrs(fd, name, count, extra) : 0;
         free(name);
         if (!extra)
@@ -561,7 +561,7 @@ int tree_get_xattrs(int fd, uint8_t **ret_extra, size_t *ret_size)
                 return (int)n;
         }
         *ret_size = (size_t)n;
-        uint8_t *less = *ret_size > 0 ? realloc(extra, *ret_size) : NULL;
+        uint8_t *less = *ret_size > 0 ? realloc(extra, *ret_size) : nullptr;
         *ret_extra = less ? less : extra;
         return 0;
 }
@@ -594,7 +594,7 @@ static bool has_xattr(const uint8_t *extra, size_t size, const char *name)
 static void remove_unlisted_xattrs(int fd, const uint8_t *extra, size_t size)
 {
         char names[XATTR_LIST_MAX];
-        ssize_t n = attributes_list_names(fd, NULL, names);
+        ssize_t n = attributes_list_names(fd, nullptr, names);
 
         for (char *at = names; n > 0 && at < names + n; at += strlen(at) + 1)
                 if (attributes_is_replicated(at) && !has_xattr(extra, size, at))

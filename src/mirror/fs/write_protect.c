@@ -248,7 +248,7 @@ bool write_protect_find_writer(const struct mirror_tree *t, const char *patterns
                                char text[static WRITER_TEXT_SIZE])
 {
         char file[ITEM_PATH_SIZE], name[32], tree[PATH_MAX];
-        auto_closedir DIR *d = realpath(t->path, tree) ? proc_open_all() : NULL;
+        auto_closedir DIR *d = realpath(t->path, tree) ? proc_open_all() : nullptr;
 
         for (pid_t pid; (pid = proc_next_pid(d));) {
                 if (pid == getpid() || !find_file_open_for_writing(tree, patterns, pid, file))

@@ -48,8 +48,8 @@ static void reload_hash_seed(struct checker *c)
 
 bool checker_open(struct checker *c, const char *directory, char why[static TREE_ERROR_SIZE])
 {
-        c->manifest = NULL;
-        c->hash = NULL;
+        c->manifest = nullptr;
+        c->hash = nullptr;
         c->stopped = false;
         if (tree_open(directory, &c->tree, why) < 0)
                 return false;
@@ -311,7 +311,7 @@ static struct {
 
 static json_t *load_state_file(const char *suffix)
 {
-        return json_load_file(PATH_FORMAT("%s-%s", scrub.m->manifest_path, suffix), 0, NULL);
+        return json_load_file(PATH_FORMAT("%s-%s", scrub.m->manifest_path, suffix), 0, nullptr);
 }
 
 /* Writes a state file atomically, and steals the reference to `json`. */
@@ -429,7 +429,7 @@ static void run_verification_pass(struct checker *c, struct scrub_progress *p)
                 return;
         p->running = false;
         p->cursor.dir[0] = p->cursor.name[0] = '\0';
-        scrub.ended = p->ended = time(NULL);
+        scrub.ended = p->ended = time(nullptr);
 }
 
 static void *run_scrub_thread(void *user)
@@ -443,16 +443,16 @@ static void *run_scrub_thread(void *user)
         json_decref(stored);
         scrub.ended = p.ended;
         if (!p.created) {
-                p.created = time(NULL);
+                p.created = time(nullptr);
                 (void)save_state_file("scrub", scrub_progress_to_json(&p));
         }
         for (;; sleep(1)) {
-                if (!scrub_is_due(&p, options->scrub_ms / 1000, time(NULL)) ||
+                if (!scrub_is_due(&p, options->scrub_ms / 1000, time(nullptr)) ||
                     !open_worker(&w, (uint64_t)options->scrub_rate))
                         continue;
                 if (!p.running) {
                         p.running = true;
-                        p.began = time(NULL);
+                        p.began = time(nullptr);
                         manifest_check_integrity(w.checker.manifest);
                         (void)repair_request_full_comparison();
                 }
@@ -461,7 +461,7 @@ static void *run_scrub_thread(void *user)
                 checker_close(&w.checker);
                 (void)save_state_file("scrub", scrub_progress_to_json(&p));
         }
-        return NULL;
+        return nullptr;
 }
 
 int64_t scrub_last_completion_time(void)
@@ -651,7 +651,7 @@ static void *run_repair_thread(void *user)
                 recheck_and_repair(&a);
                 report_and_save_damage(&a, false);
         }
-        return NULL;
+        return nullptr;
 }
 
 void scrub_start(const struct mirror *m, const char *directory)
@@ -660,9 +660,9 @@ void scrub_start(const struct mirror *m, const char *directory)
         scrub.directory = directory;
         json_auto_t *stored = load_state_file("damage");
         damage_from_json(stored);
-        int error = mirror_start_thread(run_repair_thread, NULL);
+        int error = mirror_start_thread(run_repair_thread, nullptr);
         if (!error && m->options.scrub_ms > 0)
-                error = mirror_start_thread(run_scrub_thread, NULL);
+                error = mirror_start_thread(run_scrub_thread, nullptr);
         if (error)
                 log_error(
                         "%s: cannot start the background verification: %s; replication continues, but damaged files are found only by 'haven mirror verify'",

@@ -46,7 +46,8 @@ struct checker_cursor {
 };
 /* Advances the cursor to the next regular file. Returns 1 with a row that the caller must release, 0 at the
  * end, or a negative errno. */
-[[nodiscard]] int checker_next_file(struct checker *c, struct checker_cursor *cursor, struct manifest_row *ret_row);
+[[nodiscard]] int checker_next_file(struct checker *c, struct checker_cursor *cursor,
+                                    struct manifest_row *ret_row);
 /* Looks up the regular file at `path`. The return value is as for checker_next_file(). */
 int checker_find_file(struct checker *c, const char *path, struct checker_cursor *ret_cursor,
                       struct manifest_row *ret_row);
@@ -56,9 +57,11 @@ enum checker_result checker_verify_file(struct checker *c, const char *dir, cons
                                         struct damaged_file *ret_damage);
 /* Opens the file for reading. Returns a descriptor, -ESTALE if the file's inode, ctime or size differs from
  * the manifest row `r`, or another negative errno. */
-[[nodiscard]] int checker_open_file(const struct mirror_tree *t, const char *dir, const struct manifest_row *r);
+[[nodiscard]] int checker_open_file(const struct mirror_tree *t, const char *dir,
+                                    const struct manifest_row *r);
 /* Hashes the first `size` bytes of the file, bypassing the page cache. Returns 0 or a negative errno. */
-[[nodiscard]] int checker_hash_file(struct checker *c, int fd, uint64_t size, uint8_t ret_hash[static MIRROR_HASH_SIZE]);
+[[nodiscard]] int checker_hash_file(struct checker *c, int fd, uint64_t size,
+                                    uint8_t ret_hash[static MIRROR_HASH_SIZE]);
 
 /* --- The scrub ---
  *

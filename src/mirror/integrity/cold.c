@@ -24,8 +24,8 @@ static bool is_uncached(int fd, uint64_t size, size_t page_size)
 
         for (uint64_t page = 0; page < size / page_size; page += PAGES_PER_STEP) {
                 size_t count = (size_t)MIN(size / page_size - page, PAGES_PER_STEP);
-                void *map =
-                        mmap(NULL, count * page_size, PROT_READ, MAP_SHARED, fd, (off_t)(page * page_size));
+                void *map = mmap(nullptr, count * page_size, PROT_READ, MAP_SHARED, fd,
+                                 (off_t)(page * page_size));
                 if (map == MAP_FAILED)
                         return false;
                 bool is_known = mincore(map, count * page_size, resident) == 0;

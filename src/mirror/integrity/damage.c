@@ -80,7 +80,7 @@ bool damage_put(const struct damaged_file *d)
         size_t i = lower_bound(d->inode);
         struct entry *e = &damage_list.entry[i];
         bool known = has_inode_at(i, d->inode);
-        char *bytes = known || damage_list.count < DAMAGE_ENTRIES_MAX ? malloc(size) : NULL;
+        char *bytes = known || damage_list.count < DAMAGE_ENTRIES_MAX ? malloc(size) : nullptr;
         damage_list.generation++;
         if (!bytes)
                 return false;
@@ -138,7 +138,7 @@ void damage_set_repair_error(uint64_t inode, const char *why)
         size_t i = lower_bound(inode);
         char *failure = has_inode_at(i, inode)
                                 ? damage_list.entry[i].bytes + offsetof(struct damaged_file, failure)
-                                : NULL;
+                                : nullptr;
         if (failure && strcmp(failure, text_sanitize(text)) != 0) {
                 text_copy(failure, DAMAGE_REASON_SIZE, text);
                 damage_list.generation++;
@@ -267,7 +267,7 @@ static bool parse_hex_hash(const char *hex, uint8_t hash[static MIRROR_HASH_SIZE
 {
         size_t n = 0;
 
-        return sodium_hex2bin(hash, MIRROR_HASH_SIZE, hex, strlen(hex), NULL, &n, NULL) == 0 &&
+        return sodium_hex2bin(hash, MIRROR_HASH_SIZE, hex, strlen(hex), nullptr, &n, nullptr) == 0 &&
                n == MIRROR_HASH_SIZE;
 }
 
@@ -471,7 +471,7 @@ static bool check_removed_inode(struct scan *l, const char *gone, uint64_t inode
                 return false;
         if (l->in_full_scan && !l->is_initial)
                 return true;
-        if (preserve_intact_version(l, inode, NULL) && !l->is_initial)
+        if (preserve_intact_version(l, inode, nullptr) && !l->is_initial)
                 l->needs_new_timeline = true;
         return false;
 }

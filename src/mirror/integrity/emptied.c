@@ -110,7 +110,7 @@ static bool refill_file(struct refill *r, const struct emptied_file *f)
         if (content < 0 || !fetch(r, &d, content))
                 return false;
         is.mtime = d.mtime;
-        if (apply_clone_or_copy(NULL, content, fd, d.size) < 0 || apply_file_attributes(fd, &is) < 0) {
+        if (apply_clone_or_copy(nullptr, content, fd, d.size) < 0 || apply_file_attributes(fd, &is) < 0) {
                 if (ftruncate(fd, 0) == -1)
                         log_error("%s/%s is incomplete, because haven cannot write it: %s; check the disk",
                                   tree->path, text_sanitize(d.path), strerror(errno));

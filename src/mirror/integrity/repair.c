@@ -98,7 +98,7 @@ static const char *prepare_replacement(const struct applier *c, const char *dir,
             item_timespec_ns(&ret_old->st_ctim) != r->ctime)
                 return FILE_CHANGED_MESSAGE;
         return primary && ret_old->st_nlink != names ? "the file has hard links that are not replicated"
-                                                     : NULL;
+                                                     : nullptr;
 }
 
 static bool stat_entry(const struct applier *c, const char *dir, const char *name, struct stat *ret_stat)
@@ -154,16 +154,16 @@ const char *repair_install_replacement(struct applier *c, const struct damaged_f
         if (names.count > 0 && !names.needs_full_scan &&
             manifest_get(c->manifest, names.dir[0], path_set_entry_name(names.dir[0]), &r) &&
             r.ctime == d->ctime)
-                failure = prepare_replacement(c, names.dir[0], &r, fd, names.count, rescan != NULL, &old);
+                failure = prepare_replacement(c, names.dir[0], &r, fd, names.count, rescan != nullptr, &old);
         /* Checking the file's ctime is not enough: a directory above one of the names may have been replaced
          * since the last scan, which does not change the file. */
         for (size_t i = 0; i < names.count && !failure; i++)
                 if (!stat_entry(c, names.dir[i], path_set_entry_name(names.dir[i]), &st) ||
                     st.st_ino != d->inode)
                         failure = FILE_CHANGED_MESSAGE;
-        c->expected = rescan ? &old : NULL;
+        c->expected = rescan ? &old : nullptr;
         int error = failure ? 0 : replace_all_damaged_hard_links(c, d, &names, fd, rescan);
-        c->expected = NULL;
+        c->expected = nullptr;
         c->needs_rescan |= manifest_commit(c->manifest) < 0;
         return error == -ESTALE || error == -ENOENT ? FILE_CHANGED_MESSAGE
                : error                              ? strerror(-error)
@@ -301,7 +301,7 @@ void repair_handle_content_request(struct mirror_request *r)
         uint8_t hash[MIRROR_HASH_SIZE] = {0};
         char why[TREE_ERROR_SIZE] = "the mirrored directory is not available";
 
-        if (!hex || sodium_hex2bin(hash, sizeof(hash), hex, strlen(hex), NULL, NULL, NULL) != 0) {
+        if (!hex || sodium_hex2bin(hash, sizeof(hash), hex, strlen(hex), nullptr, nullptr, nullptr) != 0) {
                 request_fail(r, "the repair request contains an invalid checksum");
                 return;
         }
@@ -335,7 +335,7 @@ static int write_received_block(struct checker *c, const json_t *row, int fd, ui
 
         if (!data)
                 return 0;
-        if (sodium_base642bin(c->buffer, SEND_BLOCK_SIZE, data, strlen(data), NULL, &n, NULL,
+        if (sodium_base642bin(c->buffer, SEND_BLOCK_SIZE, data, strlen(data), nullptr, &n, nullptr,
                               BASE64_VARIANT) != 0 ||
             offset > size || n > size - offset)
                 return -EBADMSG;
@@ -349,7 +349,7 @@ static int accept_other_version(const json_t *row, struct damaged_file *d, int f
 
         if (!hex[0])
                 return 0;
-        if (sodium_hex2bin(d->recorded, MIRROR_HASH_SIZE, hex, strlen(hex), NULL, NULL, NULL) != 0)
+        if (sodium_hex2bin(d->recorded, MIRROR_HASH_SIZE, hex, strlen(hex), nullptr, nullptr, nullptr) != 0)
                 return -EBADMSG;
         d->size = (uint64_t)json_get_integer(row, "size");
         d->mtime = json_get_integer(row, "mtime");
@@ -366,8 +366,8 @@ static int receive_from_replica(struct checker *c, struct channel *call, struct 
         for (bool more = true; more && !error;) {
                 if (!wait_for_reply_data(c, call))
                         return -ESTALE;
-                json_auto_t *row = request_next_remote_row(call, NULL, why);
-                more = row != NULL;
+                json_auto_t *row = request_next_remote_row(call, nullptr, why);
+                more = row != nullptr;
                 error = accepts_older ? accept_other_version(row, d, fd) : 0;
                 error = error ? error : write_received_block(c, row, fd, d->size);
         }
@@ -495,7 +495,7 @@ static struct {
 static enum repair_action choose_repair_action(const struct damaged_file *d, enum mirror_goal role,
                                                bool requested, const char **ret_why)
 {
-        *ret_why = NULL;
+        *ret_why = nullptr;
         if (role == MIRROR_GOAL_PRIMARY && d->kind == DAMAGE_AMBIGUOUS)
                 *ret_why = "haven cannot tell which version is right";
         else if (role == MIRROR_GOAL_REPLICA && d->kind == DAMAGE_MANIFEST_WRONG && !requested)
@@ -518,7 +518,7 @@ static bool submit_batch(struct checker *c, struct repair_batch *b)
                 repair_state.batch = b;
         while (taken && !repair_state.done) {
                 if ((!checker_report_progress(c, 0) || mirror_now_ms() > deadline) &&
-                    atomic_compare_exchange_strong(&repair_state.batch, &(struct repair_batch *){b}, NULL))
+                    atomic_compare_exchange_strong(&repair_state.batch, &(struct repair_batch *){b}, nullptr))
                         taken = false;
                 usleep(POLL_US);
         }
@@ -605,12 +605,12 @@ bool repair_is_comparison_done(uint64_t ticket, uint64_t *ret_missing)
  * between primary and replica since the batch was prepared, the batch is marked as done without any work. */
 static const struct repair_batch *take_submitted_repairs(enum mirror_goal role)
 {
-        const struct repair_batch *b = atomic_exchange(&repair_state.batch, NULL);
+        const struct repair_batch *b = atomic_exchange(&repair_state.batch, nullptr);
 
         if (!b || b->role == role)
                 return b;
         repair_state.done = true;
-        return NULL;
+        return nullptr;
 }
 
 static void record_repair_result(const struct mirror_tree *t, struct damaged_file *d, const char *failure,
@@ -668,7 +668,7 @@ static void resend_files_in_new_timeline(struct mirror_primary *l, const struct 
         for (size_t i = 0; i < b->count; i++)
                 if (damage_get(b->inode[i], &d))
                         record_repair_result(
-                                &m->tree, &d, error ? strerror(-error) : NULL,
+                                &m->tree, &d, error ? strerror(-error) : nullptr,
                                 "differs between the nodes and is being sent to the replicas again; each replica keeps its old version in quarantine, which 'haven files' lists");
 }
 
@@ -717,7 +717,7 @@ static int restore_on_replica(struct mirror_replica *f, struct damaged_file *d)
         int error = fd < 0 ? fd : receive_content(f, d, fd);
         const char *failure = error == -ESTALE ? "the primary does not have an intact copy"
                               : error          ? strerror(-error)
-                                               : repair_install_replacement(&f->applier, d, fd, NULL);
+                                               : repair_install_replacement(&f->applier, d, fd, nullptr);
 
         record_repair_result(
                 &f->mirror->tree, d, failure,

@@ -28,8 +28,8 @@ void repair_handle_content_request(struct mirror_request *r);
 /* Fetches the content `d->recorded` from one node into `fd`. With `accepts_older`, the node may send its own version of
  * `d->path` instead, which `d` then describes. Returns 0, -ESTALE if the node has sent neither, -EHOSTUNREACH if it has
  * not accepted the request, or another negative errno. */
-[[nodiscard]] int repair_fetch_from_node(struct checker *c, const char *address, struct damaged_file *d, bool accepts_older,
-                           int fd);
+[[nodiscard]] int repair_fetch_from_node(struct checker *c, const char *address, struct damaged_file *d,
+                                         bool accepts_older, int fd);
 /* Fetches the content `d->recorded` from `offset` on into `fd`, from any replica. */
 bool repair_fetch_end(const struct mirror *m, const struct damaged_file *d, uint64_t offset, int fd);
 

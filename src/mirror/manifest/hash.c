@@ -40,12 +40,12 @@ struct hasher *hash_new(const uint8_t seed[static HASH_SEED_SIZE])
         struct hasher *h = calloc(1, sizeof(*h));
 
         if (!h)
-                return NULL;
+                return nullptr;
         randombytes_buf_deterministic(h->secret, sizeof(h->secret), seed);
         h->state = XXH3_createState();
         if (!h->state) {
                 free(h);
-                return NULL;
+                return nullptr;
         }
         return h;
 }
@@ -95,7 +95,7 @@ static struct saved_hash_state *find_saved_state(const struct hasher *h, const u
         for (size_t i = 0; hash && i < h->saved_count; i++)
                 if (memcmp(h->saved[i].hash, hash, MIRROR_HASH_SIZE) == 0)
                         return &h->saved[i];
-        return NULL;
+        return nullptr;
 }
 
 /* Returns an unused cache slot, or else the oldest one. Returns NULL if out of memory. */
@@ -103,9 +103,9 @@ static struct saved_hash_state *get_hash_state_cache_slot(struct hasher *h)
 {
         if (h->saved_count < SAVED_STATES_MAX) {
                 if (!ARRAY_RESERVE(h->saved, h->saved_capacity, h->saved_count + 1))
-                        return NULL;
+                        return nullptr;
                 h->saved[h->saved_count].state = XXH3_createState();
-                return h->saved[h->saved_count].state ? &h->saved[h->saved_count++] : NULL;
+                return h->saved[h->saved_count].state ? &h->saved[h->saved_count++] : nullptr;
         }
         struct saved_hash_state *oldest = h->saved;
         for (size_t i = 1; i < SAVED_STATES_MAX; i++)
@@ -135,7 +135,7 @@ bool hash_restore_state(struct hasher *h, const uint8_t hash[static MIRROR_HASH_
 
         if (k)
                 XXH3_copyState(h->state, k->state);
-        return k != NULL;
+        return k != nullptr;
 }
 
 /* The null byte is included, so that a path's hash is unlikely to equal that of a file's content. */

@@ -52,7 +52,7 @@ bool mirror_init_hash_seed(struct mirror *m, const uint8_t *seed)
                 memcpy(own, seed, sizeof(own));
                 m->fully_scanned = false;
                 hash_free(m->hash);
-                m->hash = NULL;
+                m->hash = nullptr;
                 known = true;
         }
         bool committed = manifest_commit(m->manifest) == 0;
@@ -60,7 +60,7 @@ bool mirror_init_hash_seed(struct mirror *m, const uint8_t *seed)
                 memcpy(m->seed, own, sizeof(own));
                 m->hash = hash_new(own);
         }
-        return m->hash != NULL;
+        return m->hash != nullptr;
 }
 
 static bool mark_content_missing(void *user, const struct content_record *c)

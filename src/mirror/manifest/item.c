@@ -16,13 +16,13 @@ bool item_is_file(const struct item *i)
 void item_destroy(struct item *i)
 {
         free(i->extra);
-        i->extra = NULL;
+        i->extra = nullptr;
         i->extra_size = 0;
 }
 
 int item_copy(const struct item *from, struct item *ret_item)
 {
-        uint8_t *extra = NULL;
+        uint8_t *extra = nullptr;
 
         if (from->extra_size > 0) {
                 extra = malloc(from->extra_size);

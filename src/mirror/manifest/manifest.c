@@ -81,16 +81,16 @@ struct manifest_query *manifest_prepare(struct manifest *m, const char *sql, con
         size_t slot = (uintptr_t)sql % MANIFEST_QUERY_SLOTS;
 
         if (m->error)
-                return NULL;
+                return nullptr;
         while (m->query[slot].sql && m->query[slot].sql != sql)
                 slot = (slot + 1) % MANIFEST_QUERY_SLOTS;
         struct manifest_query *q = &m->query[slot];
         q->manifest = m;
         q->sql = sql;
-        if (!q->statement &&
-            sqlite3_prepare_v3(m->db, sql, -1, SQLITE_PREPARE_PERSISTENT, &q->statement, NULL) != SQLITE_OK) {
+        if (!q->statement && sqlite3_prepare_v3(m->db, sql, -1, SQLITE_PREPARE_PERSISTENT, &q->statement,
+                                                nullptr) != SQLITE_OK) {
                 record_sqlite_error(m, sql);
-                return NULL;
+                return nullptr;
         }
         sqlite3_reset(q->statement);
         for (int i = 1; i < (int)count; i++)
@@ -128,7 +128,7 @@ static void finalize_queries(struct manifest *m)
 
 static int execute_sql(struct manifest *m, const char *sql)
 {
-        if (!m->error && sqlite3_exec(m->db, sql, NULL, NULL, NULL) != SQLITE_OK)
+        if (!m->error && sqlite3_exec(m->db, sql, nullptr, nullptr, nullptr) != SQLITE_OK)
                 record_sqlite_error(m, sql);
         return m->error;
 }
@@ -143,8 +143,8 @@ static int create_schema(struct manifest *m)
         char sql[64];
 
         execute_sql(m, JOURNAL_PRAGMAS);
-        sqlite3_stmt *s = NULL;
-        bool readable = sqlite3_prepare_v2(m->db, "PRAGMA user_version", -1, &s, NULL) == SQLITE_OK &&
+        sqlite3_stmt *s = nullptr;
+        bool readable = sqlite3_prepare_v2(m->db, "PRAGMA user_version", -1, &s, nullptr) == SQLITE_OK &&
                         sqlite3_step(s) == SQLITE_ROW;
         int layout = readable ? sqlite3_column_int(s, 0) : -1;
         sqlite3_finalize(s);
@@ -233,10 +233,10 @@ static int open_database(struct manifest *m, const char *path, bool write)
 {
         int flags = write ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READWRITE;
 
-        if (sqlite3_open_v2(path, &m->db, flags | SQLITE_OPEN_NOMUTEX, NULL) != SQLITE_OK ||
-            sqlite3_create_function(m->db, "toggle", -1, SQLITE_UTF8, NULL, toggle_row, NULL, NULL) !=
-                    SQLITE_OK ||
-            sqlite3_create_function(m->db, "digest", -1, SQLITE_UTF8, NULL, NULL, add_row_to_digest,
+        if (sqlite3_open_v2(path, &m->db, flags | SQLITE_OPEN_NOMUTEX, nullptr) != SQLITE_OK ||
+            sqlite3_create_function(m->db, "toggle", -1, SQLITE_UTF8, nullptr, toggle_row, nullptr,
+                                    nullptr) != SQLITE_OK ||
+            sqlite3_create_function(m->db, "digest", -1, SQLITE_UTF8, nullptr, nullptr, add_row_to_digest,
                                     return_digest) != SQLITE_OK) {
                 record_sqlite_error(m, path);
                 return m->error;
@@ -360,7 +360,7 @@ int manifest_commit(struct manifest *m)
 
 int manifest_sync(struct manifest *m)
 {
-        sqlite3_file *wal = NULL;
+        sqlite3_file *wal = nullptr;
 
         assert(!m->in_transaction);
         if (sqlite3_file_control(m->db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK || !wal ||
@@ -384,12 +384,12 @@ bool manifest_is_damaged(void)
 
 void manifest_check_integrity(struct manifest *m)
 {
-        sqlite3_stmt *s = NULL;
-        int code = sqlite3_prepare_v2(m->db, "PRAGMA main.quick_check(1)", -1, &s, NULL);
+        sqlite3_stmt *s = nullptr;
+        int code = sqlite3_prepare_v2(m->db, "PRAGMA main.quick_check(1)", -1, &s, nullptr);
 
         if (code == SQLITE_OK)
                 code = sqlite3_step(s);
-        const unsigned char *result = code == SQLITE_ROW ? sqlite3_column_text(s, 0) : NULL;
+        const unsigned char *result = code == SQLITE_ROW ? sqlite3_column_text(s, 0) : nullptr;
         if (code == SQLITE_CORRUPT || code == SQLITE_NOTADB ||
             (result && strcmp((const char *)result, "ok") != 0))
                 atomic_store(&damaged, true);
@@ -400,9 +400,9 @@ void manifest_check_integrity(struct manifest *m)
  * that make up the replication position are meaningful only together. */
 static size_t read_named_values(struct manifest *m, struct named_value to[static NAMED_VALUES_MAX])
 {
-        sqlite3_stmt *s = NULL;
+        sqlite3_stmt *s = nullptr;
         int code = sqlite3_prepare_v2(m->db, "SELECT name, value FROM thing WHERE name <> 'digest'", -1, &s,
-                                      NULL);
+                                      nullptr);
         bool copied = code == SQLITE_OK;
         size_t count = 0;
 
@@ -419,9 +419,9 @@ static size_t read_named_values(struct manifest *m, struct named_value to[static
 static int erase_database(struct manifest *m)
 {
         finalize_queries(m);
-        sqlite3_db_config(m->db, SQLITE_DBCONFIG_RESET_DATABASE, 1, NULL);
-        int code = sqlite3_exec(m->db, "VACUUM", NULL, NULL, NULL);
-        sqlite3_db_config(m->db, SQLITE_DBCONFIG_RESET_DATABASE, 0, NULL);
+        sqlite3_db_config(m->db, SQLITE_DBCONFIG_RESET_DATABASE, 1, nullptr);
+        int code = sqlite3_exec(m->db, "VACUUM", nullptr, nullptr, nullptr);
+        sqlite3_db_config(m->db, SQLITE_DBCONFIG_RESET_DATABASE, 0, nullptr);
         return code == SQLITE_OK ? 0 : code == SQLITE_FULL ? -ENOSPC : -EIO;
 }
 
@@ -440,7 +440,7 @@ int manifest_begin_rebuild(struct manifest *m)
         }
         for (size_t i = 0; i < NAMED_VALUES_MAX; i++) {
                 struct manifest_query *q =
-                        !error && i < count ? QUERY(m, "REPLACE INTO thing VALUES(?, ?)") : NULL;
+                        !error && i < count ? QUERY(m, "REPLACE INTO thing VALUES(?, ?)") : nullptr;
                 if (q) {
                         sqlite3_bind_value(q->statement, 1, values[i].name);
                         sqlite3_bind_value(q->statement, 2, values[i].value);

@@ -10,12 +10,12 @@
 
 #define COLUMN_AFTER_ITEM 11 /* index of the first column after `dir`, `name` and ITEM_COLUMNS */
 #define ENTRY_COLUMNS     "dir, name, " ITEM_COLUMNS ", inode, ctime, line, version, born, first, missing"
-#define QUEUE_COLUMNS     "dir, name, " ITEM_COLUMNS ", line, version, born, first, part, state, place, replaced"
-#define SELECT_ENTRY      "SELECT " ENTRY_COLUMNS " FROM entry "
-#define SELECT_QUEUE      "SELECT " QUEUE_COLUMNS " FROM wanted WHERE part = ? AND state = ? "
-#define SELECT_REUSABLE   "SELECT dir, name, hash, size, shared, deleted FROM reusable "
-#define SELECT_RENAME     "SELECT name, before, line, version FROM former "
-#define SELECT_HELD       "SELECT number, until, path, hash FROM held "
+#define QUEUE_COLUMNS "dir, name, " ITEM_COLUMNS ", line, version, born, first, part, state, place, replaced"
+#define SELECT_ENTRY  "SELECT " ENTRY_COLUMNS " FROM entry "
+#define SELECT_QUEUE  "SELECT " QUEUE_COLUMNS " FROM wanted WHERE part = ? AND state = ? "
+#define SELECT_REUSABLE "SELECT dir, name, hash, size, shared, deleted FROM reusable "
+#define SELECT_RENAME   "SELECT name, before, line, version FROM former "
+#define SELECT_HELD     "SELECT number, until, path, hash FROM held "
 
 /* Decides what happens when a hash is already in a content list. CONTENT_VANISHED (0) and
  * CONTENT_UNLINKED_NAMES (3) always take the new values. The other lists keep the values with the newer
@@ -121,7 +121,7 @@ static bool next_path(struct manifest_query *q, char dir[static ITEM_PATH_SIZE],
 void manifest_row_destroy(struct manifest_row *r)
 {
         free(r->name);
-        r->name = NULL;
+        r->name = nullptr;
         item_destroy(&r->item);
 }
 

@@ -139,7 +139,7 @@ static struct channel *new_channel(int fd)
         if (!w) {
                 close(fd);
                 errno = ENOMEM;
-                return NULL;
+                return nullptr;
         }
         w->fd = fd;
         set_handshake_options(fd);
@@ -151,7 +151,7 @@ static struct channel *abort_handshake(struct channel *w, int error)
 {
         channel_close(w);
         errno = -error;
-        return NULL;
+        return nullptr;
 }
 
 /* Replaces the handshake's timeouts with TCP keepalives, so that only a failure of the peer's machine ends a
@@ -209,7 +209,7 @@ struct channel *channel_client_handshake(int fd, const uint8_t secret[static CHA
         struct channel *w = new_channel(fd);
 
         if (!w)
-                return NULL;
+                return nullptr;
         to = htonl(to);
         memcpy(hello + 16, &to, 4);
         crypto_kx_keypair(hello + 20, own);
@@ -256,12 +256,12 @@ struct channel *channel_server_handshake(int fd, const struct channel_secret *kn
         if (error) { /* No memory is allocated for an unauthenticated peer. */
                 close(fd);
                 errno = -error;
-                return NULL;
+                return nullptr;
         }
         const uint8_t *secret = known[which].bytes;
         struct channel *w = new_channel(fd);
         if (!w)
-                return NULL;
+                return nullptr;
         *ret_which = which;
         crypto_kx_keypair(answer, own);
         compute_handshake_mac(secret, 'S', hello, sizeof(hello), answer, KEY_SIZE, answer + KEY_SIZE);
@@ -442,14 +442,14 @@ static bool ensure_large_buffers(struct large_buffers **buffers)
 {
         if (!*buffers)
                 *buffers = malloc(sizeof(**buffers));
-        return *buffers != NULL;
+        return *buffers != nullptr;
 }
 
 uint8_t *channel_get_large_message_buffer(struct channel *w)
 {
         return ensure_large_buffers(&w->large_send)
                        ? w->large_send->plain + LENGTH_FIELD_SIZE + LARGE_HEADER_SIZE
-                       : NULL;
+                       : nullptr;
 }
 
 int channel_send_large_message(struct channel *w, uint8_t tag, size_t n)
@@ -511,7 +511,7 @@ struct writer *channel_begin_message(struct channel *w, uint8_t tag, size_t size
 void channel_end_message(struct channel *w)
 {
         writer_end_part(&w->writer, w->message_start);
-        w->message_start = NULL;
+        w->message_start = nullptr;
 }
 
 int channel_next_message(struct channel *w, uint8_t *ret_tag, struct reader *ret_message)

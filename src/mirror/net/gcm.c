@@ -46,11 +46,11 @@ void gcm_destroy(struct gcm *g)
  * would free memory that other threads still use. */
 static bool create_context(struct gcm *g, bool encrypts)
 {
-        if (!OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG | OPENSSL_INIT_NO_ATEXIT, NULL))
+        if (!OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG | OPENSSL_INIT_NO_ATEXIT, nullptr))
                 return false;
         g->context = EVP_CIPHER_CTX_new();
         return g->context &&
-               EVP_CipherInit_ex(g->context, EVP_aes_256_gcm(), NULL, NULL, NULL, encrypts) == 1;
+               EVP_CipherInit_ex(g->context, EVP_aes_256_gcm(), nullptr, nullptr, nullptr, encrypts) == 1;
 }
 
 /* Encrypts or decrypts one frame. The caller handles the GCM authentication tag. */
@@ -69,8 +69,8 @@ static bool crypt_frame(struct gcm *g, bool encrypts, uint8_t *bytes, size_t n, 
         writer_put_u64(&to, g->frames++);
         writer_init(&to, associated, sizeof(associated));
         writer_put_u64(&to, position);
-        return EVP_CipherInit_ex(g->context, NULL, NULL, g->key, nonce, encrypts) == 1 &&
-               EVP_CipherUpdate(g->context, NULL, &length, associated, sizeof(associated)) == 1 &&
+        return EVP_CipherInit_ex(g->context, nullptr, nullptr, g->key, nonce, encrypts) == 1 &&
+               EVP_CipherUpdate(g->context, nullptr, &length, associated, sizeof(associated)) == 1 &&
                EVP_CipherUpdate(g->context, bytes, &length, bytes, (int)n) == 1;
 }
 

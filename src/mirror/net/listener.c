@@ -121,13 +121,13 @@ static void *run_connection_thread(void *user)
         else
                 g.listener->on_connection(g.listener->user, g.fd);
         g.listener->connection_count--;
-        return NULL;
+        return nullptr;
 }
 
 static void start_connection_thread(struct listener *d, int fd, bool handed)
 {
         struct accepted_connection *g =
-                fd == -1 || d->connection_count >= CONNECTIONS_MAX ? NULL : malloc(sizeof(*g));
+                fd == -1 || d->connection_count >= CONNECTIONS_MAX ? nullptr : malloc(sizeof(*g));
 
         if (g) {
                 *g = (struct accepted_connection){.listener = d, .fd = fd, .handed_off = handed};
@@ -181,13 +181,13 @@ static void *run_handoff_listener(void *user)
                 usleep(RETRY_INTERVAL_US);
         }
         for (;;) {
-                int from = accept4(d->handoff_fd, NULL, NULL, SOCK_CLOEXEC);
+                int from = accept4(d->handoff_fd, nullptr, nullptr, SOCK_CLOEXEC);
                 if (from == -1)
                         usleep(RETRY_INTERVAL_US);
                 else
                         start_connection_thread(d, receive_connection_fd(from), true);
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Returns a listening TCP socket, or -1. Failure is normal if another mirror of this node has the port, or
@@ -221,7 +221,7 @@ static void *run_tcp_listener(void *user)
                 unsigned vrf = vrf_for_local_address(&a->ip);
                 int fd = listen_tcp(d, &a->ip, vrf);
                 while (fd != -1 && vrf_wait_readable(fd, watch, &a->ip, vrf)) {
-                        int guest = accept4(fd, NULL, NULL, SOCK_CLOEXEC);
+                        int guest = accept4(fd, nullptr, nullptr, SOCK_CLOEXEC);
                         if (guest == -1)
                                 usleep(RETRY_INTERVAL_US / 10);
                         else
@@ -233,7 +233,7 @@ static void *run_tcp_listener(void *user)
                  * vrf_for_local_address() to expire. */
                 usleep(fd == -1 ? RETRY_INTERVAL_US : 2 * RETRY_INTERVAL_US);
         }
-        return NULL;
+        return nullptr;
 }
 
 int mirror_listener_open(const struct ip *ip, size_t count, uint16_t port, uint32_t id,

@@ -14,4 +14,4 @@ typedef void mirror_connection_fn(void *user, int fd);
  * address and the port are available. If `count` is 0, this process only receives the connections that
  * another listener passes on. Returns 0 or a negative errno. */
 [[nodiscard]] int mirror_listener_open(const struct ip *ip, size_t count, uint16_t port, uint32_t id,
-                         mirror_connection_fn *on_connection, void *user);
+                                       mirror_connection_fn *on_connection, void *user);

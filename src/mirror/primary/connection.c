@@ -94,7 +94,7 @@ static size_t send_file_data_message(struct connection *c, int fd, uint64_t at, 
         static thread_local uint8_t ordinary[NORMAL_PAYLOAD_SIZE];
         bool is_large = c->features & PROTO_FEATURE_LARGE_MESSAGES && gcm_is_accelerated() &&
                         end - at > NORMAL_PAYLOAD_SIZE && channel_is_fast(c->channel);
-        uint8_t *large = is_large ? channel_get_large_message_buffer(c->channel) : NULL;
+        uint8_t *large = is_large ? channel_get_large_message_buffer(c->channel) : nullptr;
         size_t maximum = large ? LARGE_PAYLOAD_SIZE - (size_t)(at % LARGE_PAYLOAD_SIZE) : NORMAL_PAYLOAD_SIZE;
         ssize_t n = pread(fd, large ? large + 8 : ordinary, end - at < maximum ? (size_t)(end - at) : maximum,
                           (off_t)at);
@@ -195,7 +195,7 @@ static bool send_hash_list(struct connection *c, int fd, uint64_t size, uint32_t
         struct hash_list list = {.sender = c, .fixed_blocks = block_size != 0};
 
         writer_init(&list.writer, list.bytes, sizeof(list.bytes));
-        return chunk_split_file(fd, size, block_size, c->welcome.seed, NULL, append_hash, &list) &&
+        return chunk_split_file(fd, size, block_size, c->welcome.seed, nullptr, append_hash, &list) &&
                flush_hash_list(&list);
 }
 
@@ -255,7 +255,7 @@ static int acquire_replica_slot(struct mirror_server *s, struct channel *w)
 static void release_replica_slot(struct mirror_server *s, int place)
 {
         pthread_mutex_lock(&s->lock);
-        s->channels[place] = NULL;
+        s->channels[place] = nullptr;
         pthread_cond_broadcast(&s->cond);
         pthread_mutex_unlock(&s->lock);
 }
@@ -310,7 +310,7 @@ static int perform_handshake(struct connection *c)
         if (!c->external && hello.newest_timeline > s->newest_peer_timeline)
                 s->newest_peer_timeline = hello.newest_timeline;
         text_copy(c->replica->node, sizeof(c->replica->node), c->external ? c->external->name : hello.node);
-        c->replica->is_external = c->external != NULL;
+        c->replica->is_external = c->external != nullptr;
         if (!c->external && !why[0])
                 close_earlier_connections(c);
         c->tree = s->tree;
@@ -318,7 +318,7 @@ static int perform_handshake(struct connection *c)
         bool prepared = !s->serving && s->has_seed;
         pthread_mutex_unlock(&s->lock);
         if (why[0]) {
-                proto_send_refused(c->channel, why, prepared ? c->welcome.seed : NULL);
+                proto_send_refused(c->channel, why, prepared ? c->welcome.seed : nullptr);
                 error = channel_flush(c->channel);
                 return error ? error : -EAGAIN;
         }
@@ -592,7 +592,7 @@ void mirror_server_handle_connection(struct mirror_server *s, int fd)
         size_t who = 0;
 
         c.channel = channel_server_handshake(fd, s->config.secret, 1 + s->config.receiver_count, &who);
-        c.external = who > 0 ? &s->config.receivers[who - 1] : NULL;
+        c.external = who > 0 ? &s->config.receivers[who - 1] : nullptr;
         int place = c.channel ? acquire_replica_slot(s, c.channel) : -1;
         if (place != -1) {
                 c.replica = &s->replicas[place];

@@ -47,8 +47,8 @@
  * files */
 #define TOMBSTONES_MAX 100000
 
-#define FIRST_FULL_SCAN_DELAY_MS   1000 /* lets the services start and the replicas connect after a promotion */
-#define BUSY_REPLICA_VERSIONS      256 /* a replica with so many changes to apply is busy (mirror rule M42) */
+#define FIRST_FULL_SCAN_DELAY_MS 1000 /* lets the services start and the replicas connect after a promotion */
+#define BUSY_REPLICA_VERSIONS    256  /* a replica with so many changes to apply is busy (mirror rule M42) */
 #define SNAPSHOT_SWEEP_INTERVAL_MS 200 /* ms between two checks of the files that change continuously */
 
 /* the first scan cannot tell when a change was made, so the replication lag assumes this age, in ms */
@@ -458,7 +458,7 @@ static void update_busy_problem(struct scan *l, int64_t loss_ms, int64_t *until_
         } else if (unsendable.found) {
                 raise_busy_file_problem(unsendable.found->path, unsendable.found);
         } else if (took > limit) {
-                raise_busy_file_problem(slowest, NULL);
+                raise_busy_file_problem(slowest, nullptr);
                 cycle = took;
         } else {
                 if (now >= *until_ms)

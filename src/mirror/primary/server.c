@@ -22,12 +22,12 @@ struct mirror_server *mirror_server_new(const struct mirror_server_config *setup
 
         if (!s || !(s->snapshots = snapshots_new())) {
                 free(s);
-                return NULL;
+                return nullptr;
         }
         s->config = *setup;
         text_copy(s->refusal_reason, sizeof(s->refusal_reason), "is not ready to send files yet");
-        pthread_mutex_init(&s->lock, NULL);
-        pthread_cond_init(&s->cond, NULL);
+        pthread_mutex_init(&s->lock, nullptr);
+        pthread_cond_init(&s->cond, nullptr);
         return s;
 }
 
@@ -181,7 +181,7 @@ void mirror_server_stop(struct mirror_server *s, const char *why)
         pthread_cond_broadcast(&s->cond);
         while (!has_no_connections(s))
                 pthread_cond_wait(&s->cond, &s->lock);
-        s->tree = NULL;
+        s->tree = nullptr;
         pthread_mutex_unlock(&s->lock);
 }
 

@@ -40,7 +40,7 @@ void primary_record_version(struct mirror_primary *l)
 /* Returns NULL on failure. */
 static void *run_flush(void *tree)
 {
-        return tree_sync_file_system(tree) == 0 ? tree : NULL;
+        return tree_sync_file_system(tree) == 0 ? tree : nullptr;
 }
 
 static void start_flush(struct mirror_primary *l)
@@ -48,13 +48,13 @@ static void start_flush(struct mirror_primary *l)
         l->synced_ms = mirror_now_ms();
         l->next_sync_ms = l->synced_ms + SYNC_INTERVAL_MS;
         if (!l->syncing_version && l->scan.version != l->synced_version &&
-            pthread_create(&l->sync_thread, NULL, run_flush, &l->mirror->tree) == 0)
+            pthread_create(&l->sync_thread, nullptr, run_flush, &l->mirror->tree) == 0)
                 l->syncing_version = l->scan.version;
 }
 
 void primary_finish_flush(struct mirror_primary *l, bool wait)
 {
-        void *flushed = NULL;
+        void *flushed = nullptr;
 
         if (!l->syncing_version || (wait ? pthread_join : pthread_tryjoin_np)(l->sync_thread, &flushed) != 0)
                 return;

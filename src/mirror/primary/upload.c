@@ -66,7 +66,7 @@ static int64_t get_birth_time_ns(int fd)
 
 static bool was_just_created(int fd)
 {
-        return time(NULL) - get_birth_time_ns(fd) / NS_PER_SECOND < NEW_FILE_AGE_S;
+        return time(nullptr) - get_birth_time_ns(fd) / NS_PER_SECOND < NEW_FILE_AGE_S;
 }
 
 bool upload_is_being_filled(struct scan *l, int fd, const char *dir, const char *name, const struct stat *st)
@@ -123,7 +123,7 @@ static bool is_upload(struct scan *l, int fd, const char *dir, const char *name,
         uint64_t published = get_published_size(l->manifest, dir, name);
         if (!filling && published <= size && published >= size / 2)
                 return false;
-        for (const struct busy_file *f = NULL; (f = busy_files_next(l->busy_files, f));) {
+        for (const struct busy_file *f = nullptr; (f = busy_files_next(l->busy_files, f));) {
                 if (f->pending == PENDING_UPLOAD && f->upload.inode == st->st_ino)
                         return true;
                 count += f->pending == PENDING_UPLOAD;
@@ -145,7 +145,7 @@ static bool hash_slice(struct scan *l, int fd, uint64_t size, struct upload_stat
                 if (content_hash_range(l, fd, at, end) < 0)
                         return false;
         }
-        hash_save_state(l->hash, continues ? u->hash : NULL);
+        hash_save_state(l->hash, continues ? u->hash : nullptr);
         hash_end(l->hash, u->hash);
         u->hashed = at;
         return true;
@@ -189,7 +189,8 @@ void upload_save_list(struct scan *l)
         size_t n = 0;
 
         list[0] = '\0';
-        for (const struct busy_file *f = NULL; (f = busy_files_next(l->busy_files, f)) && n < sizeof(list);)
+        for (const struct busy_file *f = nullptr;
+             (f = busy_files_next(l->busy_files, f)) && n < sizeof(list);)
                 if (f->pending == PENDING_UPLOAD)
                         n += 1 + text_format(list + n, sizeof(list) - n, "%llu %s",
                                              (unsigned long long)f->upload.inode, f->path);

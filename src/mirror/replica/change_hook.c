@@ -79,7 +79,7 @@ static bool run_command(const struct change_hook *o, char *why, size_t size)
         struct last_output_line output = {0};
         char mirror[sizeof(o->settings->path) + 16], node[sizeof(o->settings->node) + 16];
         struct child_run run = {.argv = o->argv,
-                                .env = (char *[]){CHILD_PATH_VARIABLE, "LANG=C.UTF-8", mirror, node, NULL},
+                                .env = (char *[]){CHILD_PATH_VARIABLE, "LANG=C.UTF-8", mirror, node, nullptr},
                                 .limit = span_ms(TIMEOUT_MS),
                                 .prepare = prepare_command,
                                 .errors = true,
@@ -151,7 +151,7 @@ static void *run_hook_thread(void *user)
                         unlink(o->marker_path);
                 pthread_mutex_unlock(&o->lock);
         }
-        return NULL;
+        return nullptr;
 }
 
 void change_hook_begin_batch(struct change_hook *o)
@@ -185,11 +185,11 @@ void change_hook_end_batch(struct change_hook *o, bool changed)
 
 struct change_hook *change_hook_new(const struct mirror_settings *settings)
 {
-        struct change_hook *o = settings->options.on_change[0] ? calloc(1, sizeof(*o)) : NULL;
+        struct change_hook *o = settings->options.on_change[0] ? calloc(1, sizeof(*o)) : nullptr;
         size_t count = 0;
 
         if (!o)
-                return NULL;
+                return nullptr;
         o->settings = settings;
         text_format(o->marker_path, sizeof(o->marker_path), "%s-changed", settings->manifest);
         text_copy(o->command, sizeof(o->command), settings->options.on_change);
@@ -197,10 +197,10 @@ struct change_hook *change_hook_new(const struct mirror_settings *settings)
                 o->argv[count++] = strsep(&rest, "\n");
         if (access(o->marker_path, F_OK) == 0)
                 o->first_change_ms = o->last_change_ms = mirror_now_ms();
-        pthread_mutex_init(&o->lock, NULL);
-        pthread_cond_init(&o->cond, NULL);
+        pthread_mutex_init(&o->lock, nullptr);
+        pthread_cond_init(&o->cond, nullptr);
         if (mirror_start_thread(run_hook_thread, o) == 0)
                 return o;
         free(o);
-        return NULL;
+        return nullptr;
 }

@@ -164,7 +164,7 @@ static int check_fork(struct mirror_replica *f, const struct proto_welcome *w)
 static void adopt_hash_seed_from_refusal(struct mirror_replica *f, struct reader *r)
 {
         const uint8_t *seed =
-                reader_remaining(r) >= HASH_SEED_SIZE ? reader_get_bytes(r, HASH_SEED_SIZE) : NULL;
+                reader_remaining(r) >= HASH_SEED_SIZE ? reader_get_bytes(r, HASH_SEED_SIZE) : nullptr;
 
         if (seed && !r->failed && !timelines_newest(&f->applier.local_history).timeline)
                 (void)mirror_init_hash_seed(f->mirror, seed);
@@ -293,5 +293,5 @@ void replica_disconnect_primary(struct mirror_replica *f)
         transfer_discard_all(&f->applier.transfers);
         replica_progress_end(f);
         channel_close(f->channel);
-        f->channel = NULL;
+        f->channel = nullptr;
 }

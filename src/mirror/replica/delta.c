@@ -24,7 +24,7 @@ struct range_list {
         struct delta_range {
                 uint64_t offset, end;
                 uint64_t source; /* the offset from which the range is copied */
-        } * range;
+        } *range;
 };
 
 /* The comparison of the two versions. Both nodes split their files at the same time. */
@@ -46,7 +46,7 @@ struct comparison {
 
 static bool add_range(struct range_list *p, uint64_t offset, uint64_t size, uint64_t source)
 {
-        struct delta_range *last = p->count ? &p->range[p->count - 1] : NULL;
+        struct delta_range *last = p->count ? &p->range[p->count - 1] : nullptr;
 
         if (last && last->end == offset && last->source + (offset - last->offset) == source)
                 last->end += size;
@@ -75,7 +75,7 @@ static int receive_blocks(struct mirror_replica *f, struct patch *p, struct delt
                 if (r.failed || offset < at || offset > range.end || n > range.end - offset)
                         return -ENOTCONN;
                 if (!error && !p->is_exact)
-                        error = patch_add(p, at, NULL, offset - at);
+                        error = patch_add(p, at, nullptr, offset - at);
                 if (tag == PROTO_FILE_END)
                         return reader_get_u8(&r) == 0              ? error
                                : at == range.offset && p->is_exact ? -ENODATA
@@ -128,7 +128,7 @@ static const uint8_t *receive_hash(struct comparison *k)
                         k->error = -ESTALE;
                 k->list_ended = k->error || tag == PROTO_FILE_END;
         }
-        return NULL;
+        return nullptr;
 }
 
 static bool add_changed_range(struct comparison *k, uint64_t offset, uint64_t size)
@@ -217,7 +217,7 @@ static bool add_old_chunk(void *user, const struct chunk *c)
         struct comparison *k = user;
         struct chunk *copy = malloc(sizeof(*copy));
         struct chunk **found =
-                copy ? tsearch(memcpy(copy, c, sizeof(*c)), &k->old_chunks, compare_by_hash) : NULL;
+                copy ? tsearch(memcpy(copy, c, sizeof(*c)), &k->old_chunks, compare_by_hash) : nullptr;
 
         if (!found || *found != copy)
                 free(copy);
@@ -236,7 +236,7 @@ static bool list_ranges(struct comparison *k, bool cloned, struct range_list *to
         for (size_t i = 0; i < k->count && listed; i++) {
                 const struct chunk *c = &k->new_chunks[i],
                                    **found = tfind(c, &k->old_chunks, compare_by_hash);
-                const struct chunk *old = found && (*found)->size == c->size ? *found : NULL;
+                const struct chunk *old = found && (*found)->size == c->size ? *found : nullptr;
                 if (!old)
                         listed = add_range(&k->to_fetch, c->offset, c->size, c->offset);
                 else if (!old->zero && !(cloned && old->offset == c->offset))

@@ -11,7 +11,7 @@
 
 static void schedule_scan(struct mirror_replica *f, int64_t took)
 {
-        int64_t pause = mirror_full_scan_pause_ms(took, f->mirror->file_events != NULL);
+        int64_t pause = mirror_full_scan_pause_ms(took, f->mirror->file_events != nullptr);
 
         f->next_full_scan_ms =
                 mirror_now_ms() + (pause > REPLICA_SCAN_INTERVAL_MS ? pause : REPLICA_SCAN_INTERVAL_MS);
@@ -20,7 +20,7 @@ static void schedule_scan(struct mirror_replica *f, int64_t took)
 static bool run_full_scan(struct mirror_replica *f)
 {
         int64_t began = mirror_now_ms();
-        bool whole = scan_full_tree(&f->scan, NULL, NULL) && f->scan.errors == 0;
+        bool whole = scan_full_tree(&f->scan, nullptr, nullptr) && f->scan.errors == 0;
 
         schedule_scan(f, mirror_now_ms() - began);
         f->read_error[0] = '\0';
@@ -119,8 +119,8 @@ static bool run_periodic_scan(struct mirror_replica *f)
         int64_t began = mirror_now_ms();
         /* Do not replicate while the manifest is empty: scan_full_tree() then fills it in a mode that allows
          * no other writer. */
-        bool whole =
-                scan_full_tree(&f->scan, manifest_is_empty(m->manifest) ? NULL : replicate_during_scan, &s);
+        bool whole = scan_full_tree(&f->scan,
+                                    manifest_is_empty(m->manifest) ? nullptr : replicate_during_scan, &s);
 
         m->fully_scanned &= !f->scan_pending || (whole && f->scan.errors == 0);
         f->scan_pending = false;

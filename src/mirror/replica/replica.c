@@ -477,7 +477,7 @@ void replica_role_init(struct mirror_replica *f, struct mirror *m)
         f->scan_pending = !m->fully_scanned && m->hash && !history_is_manifest_rebuilt(m);
         m->fully_scanned |= f->scan_pending;
         /* An error can be ignored, because each handshake repeats this call. */
-        (void)replica_apply_excludes(f, NULL);
+        (void)replica_apply_excludes(f, nullptr);
         history_close_timeline(m, &f->applier.local_history);
         (void)save_position(f);
         apply_recover_work_area(&f->applier);

@@ -86,7 +86,8 @@ bool request_get_file_name(const json_t *object, const char *key, char *ret_valu
         ret_value[0] = '\0';
         if (!hex)
                 return text && text_copy(ret_value, size, text);
-        bool valid = sodium_hex2bin((uint8_t *)ret_value, size - 1, hex, strlen(hex), NULL, &n, NULL) == 0;
+        bool valid =
+                sodium_hex2bin((uint8_t *)ret_value, size - 1, hex, strlen(hex), nullptr, &n, nullptr) == 0;
         ret_value[valid ? n : 0] = '\0';
         return valid && strlen(ret_value) == n;
 }

@@ -158,7 +158,7 @@ static void list_unconfirmed_changes(struct list_context *l)
                             (unsigned long long)r->state.unfinished, r->state.unfinished > 1 ? "s" : "");
                 send_pending_path_row(l, "", reason);
         }
-        l->replica = NULL;
+        l->replica = nullptr;
 }
 
 void request_handle_list(struct mirror_request *r)
@@ -346,7 +346,7 @@ static const char *find_node_behind(const struct wait_context *w, uint64_t versi
         for (const struct configured_replica *r = w->replica; r < w->replica + w->count; r++)
                 if (r->connected && !r->state.is_external && r->state.attempted_version < version)
                         return r->name;
-        return NULL;
+        return nullptr;
 }
 
 void request_await_attempts(struct mirror_request *r)

@@ -74,9 +74,9 @@ static json_t *receive_json(struct channel *wire)
 
         while (tag != TAG_JSON)
                 if (channel_next_message(wire, &tag, &message) < 0)
-                        return NULL;
+                        return nullptr;
         size_t n = reader_remaining(&message);
-        return json_loadb((const char *)reader_get_bytes(&message, n), n, 0, NULL);
+        return json_loadb((const char *)reader_get_bytes(&message, n), n, 0, nullptr);
 }
 
 bool request_fail(struct mirror_request *r, const char *format, ...)
@@ -154,7 +154,7 @@ struct channel *request_send_to_node(const struct mirror *m, const char *address
                         why, MIRROR_REQUEST_ERROR_SIZE,
                         "cannot connect to haven-mirror at %s, TCP port %u: %s; check that havend is running on that node",
                         address, m->port, strerror(-fd));
-                return NULL;
+                return nullptr;
         }
         struct channel *call = channel_client_handshake(fd, m->secret, m->id ^ REQUEST_MIRROR_ID_XOR);
         if (call && send_json(call, -1, arguments) == 0)
@@ -164,7 +164,7 @@ struct channel *request_send_to_node(const struct mirror *m, const char *address
                 why, MIRROR_REQUEST_ERROR_SIZE,
                 "haven-mirror at %s does not accept the request; check that it is not hung, and that both nodes have the same cluster key and the same release of haven",
                 address);
-        return NULL;
+        return nullptr;
 }
 
 json_t *request_next_remote_row(struct channel *call, struct mirror_request *origin,
@@ -174,7 +174,7 @@ json_t *request_next_remote_row(struct channel *call, struct mirror_request *ori
 
         while (!cancelled && !channel_wait_readable(call, POLL_MS))
                 cancelled = origin && request_is_cancelled(origin);
-        json_auto_t *message = cancelled ? NULL : receive_json(call);
+        json_auto_t *message = cancelled ? nullptr : receive_json(call);
         json_t *row = json_incref(json_object_get(message, "row"));
         const char *error = json_string_value(json_object_get(message, "error"));
 
@@ -203,7 +203,7 @@ request_operation_fn *request_find_operation(const char *name)
         for (size_t i = 0; i < ARRAY_SIZE(operations); i++)
                 if (strcmp(operations[i].name, name) == 0)
                         return operations[i].run;
-        return NULL;
+        return nullptr;
 }
 
 static void forward_request(struct mirror_request *r, const char *address, json_t *arguments)
@@ -275,7 +275,7 @@ static void serve_request(struct mirror_request *r, json_t *arguments)
         if (!arguments)
                 return;
         dispatch_request(r, arguments);
-        json_auto_t *end = json_pack("{s:b, s:s*}", "end", true, "error", r->error[0] ? r->error : NULL);
+        json_auto_t *end = json_pack("{s:b, s:s*}", "end", true, "error", r->error[0] ? r->error : nullptr);
         (void)send_json(r->channel, r->fd, end);
         json_decref(arguments);
 }
@@ -288,7 +288,7 @@ static void serve_remote_node(void *user, int fd)
         memcpy(secret.bytes, server.m->secret, sizeof(secret.bytes));
         struct mirror_request r = {.fd = -1, .channel = channel_server_handshake(fd, &secret, 1, &which)};
         explicit_bzero(&secret, sizeof(secret));
-        serve_request(&r, r.channel ? receive_json(r.channel) : NULL);
+        serve_request(&r, r.channel ? receive_json(r.channel) : nullptr);
         channel_close(r.channel);
 }
 
@@ -301,9 +301,9 @@ static void *serve_client(void *user)
         setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
         ssize_t n = recv(fd, text, sizeof(text), 0);
         serve_request(&(struct mirror_request){.fd = fd},
-                      n > 0 ? json_loadb(text, (size_t)n, 0, NULL) : NULL);
+                      n > 0 ? json_loadb(text, (size_t)n, 0, nullptr) : nullptr);
         server.clients--;
-        return NULL;
+        return nullptr;
 }
 
 static void start_client_thread(int fd)
@@ -336,13 +336,13 @@ static void *accept_clients(void *user)
                 }
                 if (poll(&p, 1, SOCKET_CHECK_MS) <= 0)
                         continue;
-                int client = accept4(p.fd, NULL, NULL, SOCK_CLOEXEC);
+                int client = accept4(p.fd, nullptr, nullptr, SOCK_CLOEXEC);
                 if (client == -1)
                         usleep(RETRY_US);
                 else
                         start_client_thread(client);
         }
-        return NULL;
+        return nullptr;
 }
 
 void request_listen(struct mirror *m, const struct mirror_settings *settings)
@@ -352,15 +352,15 @@ void request_listen(struct mirror *m, const struct mirror_settings *settings)
 
         server.m = m;
         server.settings = settings;
-        if (settings->run_dir[0] && mirror_start_thread(accept_clients, NULL) < 0)
+        if (settings->run_dir[0] && mirror_start_thread(accept_clients, nullptr) < 0)
                 log_warning(
                         "%s: 'haven mirror' is unavailable: cannot start a thread; replication is not affected; check the free memory and the task limit, and restart havend",
                         settings->path);
         if (!is_node || !settings->address[0])
                 return;
         for (int i = 0;
-             i < 10 && (error = mirror_listener_open(NULL, 0, m->port, m->id ^ REQUEST_MIRROR_ID_XOR,
-                                                     serve_remote_node, NULL)) == -EADDRINUSE;
+             i < 10 && (error = mirror_listener_open(nullptr, 0, m->port, m->id ^ REQUEST_MIRROR_ID_XOR,
+                                                     serve_remote_node, nullptr)) == -EADDRINUSE;
              i++)
                 usleep(RETRY_US);
         if (error)

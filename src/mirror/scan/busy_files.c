@@ -62,7 +62,7 @@ static struct busy_file *find_file(const struct busy_files *b, const char *dir, 
         char path[ITEM_PATH_SIZE];
 
         if (LIST_EMPTY(&b->all) || !item_path_join(dir, name, path))
-                return NULL;
+                return nullptr;
         struct busy_file *f = LIST_FIRST(&b->bucket[text_hash(path) % BUCKET_COUNT]);
         while (f && strcmp(f->path, path) != 0)
                 f = LIST_NEXT(f, in_bucket);
@@ -131,7 +131,7 @@ bool busy_files_expects_data(const struct busy_files *b, const char *dir, const 
 
 void busy_files_end_cooldowns(struct busy_files *b)
 {
-        for (struct busy_file *f = NULL; (f = busy_files_next(b, f));)
+        for (struct busy_file *f = nullptr; (f = busy_files_next(b, f));)
                 f->cooldown_until_ns = 0;
 }
 
@@ -170,7 +170,7 @@ int64_t busy_files_get_change_time(const struct busy_files *b, const char *path,
 
 void busy_files_scan_begin(struct busy_files *b, unsigned types)
 {
-        for (struct busy_file *f = NULL; (f = busy_files_next(b, f));)
+        for (struct busy_file *f = nullptr; (f = busy_files_next(b, f));)
                 f->stale = f->pending & types;
 }
 
@@ -190,9 +190,9 @@ void busy_files_scan_end(struct busy_files *b)
 
 const struct busy_file *busy_files_oldest_pending(const struct busy_files *b)
 {
-        const struct busy_file *oldest = NULL;
+        const struct busy_file *oldest = nullptr;
 
-        for (const struct busy_file *f = NULL; (f = busy_files_next(b, f));)
+        for (const struct busy_file *f = nullptr; (f = busy_files_next(b, f));)
                 if (f->pending & PENDING_LAG && (!oldest || f->since_ms < oldest->since_ms))
                         oldest = f;
         return oldest;

@@ -154,7 +154,7 @@ int append_watch_start(int file)
         auto_close int fd =
                 fanotify_init(FAN_CLASS_NOTIF | FAN_REPORT_FID | FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY);
 
-        if (fd == -1 || fanotify_mark(fd, FAN_MARK_ADD, FAN_MODIFY | FAN_CLOSE_WRITE, file, NULL) == 0)
+        if (fd == -1 || fanotify_mark(fd, FAN_MARK_ADD, FAN_MODIFY | FAN_CLOSE_WRITE, file, nullptr) == 0)
                 return take_fd(&fd);
         return -1;
 }
@@ -272,7 +272,7 @@ static struct watched_file *find_or_watch_file(int file, const struct stat *st)
         int watch =
                 watched_count < WATCHED_FILES_MAX && content_has_writer(file) ? append_watch_start(file) : -1;
         if (watch == -1)
-                return NULL;
+                return nullptr;
         watched_files[watched_count] = (struct watched_file){
                 .watch_fd = watch, .device = st->st_dev, .inode = st->st_ino, .full_read_ms = now};
         return &watched_files[watched_count++];
@@ -758,7 +758,7 @@ char *reread_next(struct scan *l)
                 reread_end(l);
         else if (!q->is_due) /* Make another scan follow. */
                 path_set_add_name(&l->rescan_paths, q->current, path_set_entry_name(q->current));
-        return q->is_due ? q->current : NULL;
+        return q->is_due ? q->current : nullptr;
 }
 
 void reread_end(struct scan *l)
@@ -768,5 +768,5 @@ void reread_end(struct scan *l)
         path_set_move(&q->files, &l->rescan_paths);
         path_set_move(&q->dirs, &l->rescan_paths);
         free(q->current);
-        q->current = NULL;
+        q->current = nullptr;
 }

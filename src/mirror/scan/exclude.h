@@ -25,4 +25,4 @@ bool exclude_matches_descendant(const struct exclude_patterns *e, const struct m
  * transaction. Returns 1 if the patterns have changed and the tree must be scanned, 0 if not, or a negative
  * errno. */
 [[nodiscard]] int exclude_apply_patterns(struct exclude_patterns *e, struct manifest *m, const char *own,
-                           const char *primary);
+                                         const char *primary);

@@ -110,7 +110,7 @@ static void ignore_work_area(const struct file_events *w, const struct mirror_tr
 #ifdef FAN_MARK_IGNORE_SURV
         for (int i = 0; i < WORK_DIR_COUNT; i++)
                 (void)fanotify_mark(w->fd, FAN_MARK_ADD | FAN_MARK_IGNORE_SURV,
-                                    EVENT_MASK | FAN_EVENT_ON_CHILD, t->work_fd[i], NULL);
+                                    EVENT_MASK | FAN_EVENT_ON_CHILD, t->work_fd[i], nullptr);
 #endif
 }
 
@@ -119,11 +119,11 @@ struct file_events *file_events_new(const struct mirror_tree *t)
         /* Events carry file handles. Without the capability to open them, every event would be dropped. */
         if (!privilege_has_capability(CAP_DAC_READ_SEARCH)) {
                 errno = EPERM;
-                return NULL;
+                return nullptr;
         }
         struct file_events *w = calloc(1, sizeof(*w));
         if (!w)
-                return NULL;
+                return nullptr;
         w->tree = t;
         w->ignored_pid = getpid();
         w->prefix_size = long_path_from_fd(t->root, 0, w->prefix);
@@ -134,9 +134,9 @@ struct file_events *file_events_new(const struct mirror_tree *t)
                 w->fd = fanotify_init(FAN_CLASS_NOTIF | FAN_REPORT_DFID_NAME | FAN_CLOEXEC | FAN_NONBLOCK,
                                       O_RDONLY);
         if (w->fd == -1 ||
-            fanotify_mark(w->fd, FAN_MARK_ADD | FAN_MARK_FILESYSTEM, EVENT_MASK, t->root, NULL) == -1) {
+            fanotify_mark(w->fd, FAN_MARK_ADD | FAN_MARK_FILESYSTEM, EVENT_MASK, t->root, nullptr) == -1) {
                 file_events_free(w);
-                return NULL;
+                return nullptr;
         }
         ignore_work_area(w, t);
         w->unknown_until_ms = mirror_now_ms();
@@ -168,7 +168,7 @@ bool file_events_wait(const struct file_events *w, span timeout)
         /* The timeout is less than a second. */
         struct timespec t = {.tv_nsec = timeout.us > 0 ? timeout.us * 1000 : 0};
 
-        return ppoll(&p, 1, &t, NULL) > 0;
+        return ppoll(&p, 1, &t, nullptr) > 0;
 }
 
 /* Stores the absolute `path` of an event's directory in `w->dir` as a relative path, if it is inside the

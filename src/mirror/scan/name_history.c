@@ -99,7 +99,7 @@ void scan_record_replacement(struct scan *l, const struct manifest_row *old, con
                 return;
         /* A later write does not hide the replacement from a replica that has not seen it yet. */
         bool replaced =
-                new != NULL &&new->item.type == ITEM_FILE &&
+                new != nullptr && new->item.type == ITEM_FILE &&
                 (new->inode != old->inode ||
                  manifest_content_get(l->manifest, CONTENT_REPLACED_NOT_APPENDED, old->item.hash, &c));
         manifest_content_remove(l->manifest, CONTENT_REPLACED_NOT_APPENDED, old->item.hash);

@@ -26,7 +26,7 @@ static int compare_by_path(const void *a, const void *b)
 /* Returns true if the last entry of the set is this path, or stands for its whole directory. */
 static bool is_covered_by_last_entry(const struct path_set *m, const char *dir, const char *name)
 {
-        const char *last = m->count > 0 ? m->dir[m->count - 1] : NULL;
+        const char *last = m->count > 0 ? m->dir[m->count - 1] : nullptr;
 
         return last && strcmp(last, dir) == 0 &&
                (!*path_set_entry_name(last) || strcmp(path_set_entry_name(last), name) == 0);
@@ -62,7 +62,7 @@ void path_set_add_name(struct path_set *m, const char *dir, const char *name)
 
         if (is_covered_by_last_entry(m, dir, name))
                 return;
-        char *own = ensure_capacity(m) ? malloc(n + more) : NULL;
+        char *own = ensure_capacity(m) ? malloc(n + more) : nullptr;
         if (!own) {
                 m->needs_full_scan = true;
                 return;
@@ -103,7 +103,7 @@ void path_set_move(struct path_set *from, struct path_set *to)
 
 char *path_set_pop(struct path_set *m)
 {
-        return m->count > 0 ? m->dir[--m->count] : NULL;
+        return m->count > 0 ? m->dir[--m->count] : nullptr;
 }
 
 void path_set_clear(struct path_set *m)

@@ -43,7 +43,7 @@ static bool match_bracket_expression(struct substring *p, unsigned char c)
         for (const char *first = p->at; p->at < p->end && (*p->at != ']' || p->at == first);) {
                 const char *close = p->end - p->at > 2 && memcmp(p->at, "[:", 2) == 0
                                             ? memchr(p->at + 2, ']', (size_t)(p->end - p->at - 2))
-                                            : NULL;
+                                            : nullptr;
                 if (close && close > p->at + 2 && close[-1] == ':') {
                         found |= is_in_char_class(p->at + 2, (size_t)(close - p->at - 3), c);
                         p->at = close + 1;
@@ -76,7 +76,7 @@ static bool match_byte(struct substring *p, unsigned char c)
  * matching never takes exponential time. */
 static bool match_name(struct substring p, struct substring name)
 {
-        const char *star = NULL, *retry = NULL;
+        const char *star = nullptr, *retry = nullptr;
 
         while (name.at < name.end) {
                 if (p.at < p.end && *p.at == '*') {
@@ -115,7 +115,7 @@ static bool is_double_star(struct substring component)
  * components, with the same backtracking as in match_name(). */
 static bool match_path(struct substring p, struct substring path)
 {
-        const char *star = NULL;
+        const char *star = nullptr;
         struct substring retry = path;
 
         while (path.at < path.end) {

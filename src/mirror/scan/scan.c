@@ -25,7 +25,7 @@
 
 /* ns for which a full scan runs before it lets other work proceed */
 #define FULL_SCAN_TIME_SLICE_NS 50000000LL
-#define READAHEAD_FILES         64 /* number of new files to read ahead; the disk fetches many about as fast as one */
+#define READAHEAD_FILES 64 /* number of new files to read ahead; the disk fetches many about as fast as one */
 
 /* --- Recording changes --- */
 
@@ -131,7 +131,7 @@ static void record_deletion(struct scan *l, const char *dir, struct manifest_row
         l->version += l->timeline != 0;
         record_unlink(l, dir, r);
         record_vanished_content(l, dir, r);
-        scan_record_replacement(l, r, NULL);
+        scan_record_replacement(l, r, nullptr);
         if (!l->timeline) {
                 manifest_delete(l->manifest, dir, r->name);
                 return;
@@ -443,7 +443,7 @@ static bool scan_name(struct scan *l, int fd, const char *dir, const char *name)
         auto_row struct manifest_row old = {0};
         bool known = manifest_get(l->manifest, dir, name, &old) && old.item.type != ITEM_DELETED;
 
-        return scan_entry(l, fd, dir, name, known ? &old : NULL);
+        return scan_entry(l, fd, dir, name, known ? &old : nullptr);
 }
 
 /* --- Scanning one directory --- */
@@ -496,7 +496,7 @@ static void scan_directory(struct scan *l, const char *dir, bool all, struct pat
                         handle_vanished_name(l, dir, &rows.row[j++]);
                         continue;
                 }
-                struct manifest_row *old = order == 0 ? &rows.row[j++] : NULL;
+                struct manifest_row *old = order == 0 ? &rows.row[j++] : nullptr;
                 if (all && rows.count == 0)
                         start_readahead(fd, &names, i);
                 bool is_known = old && old->item.type == ITEM_DIRECTORY;
@@ -530,7 +530,7 @@ static void scan_names(struct scan *l, char *const *mark, size_t count, struct p
 static void queue_hard_links(struct scan *l, char *const *mark, size_t count)
 {
         for (size_t i = 0; i < count; i++) {
-                uint64_t inode = strtoull(path_set_entry_name(mark[i]), NULL, 10);
+                uint64_t inode = strtoull(path_set_entry_name(mark[i]), nullptr, 10);
                 MANIFEST_FOR_EACH (c, manifest_find_by_inode(l->manifest, inode))
                         path_set_add_name(&l->rescan_paths, c.dir, c.row.name);
         }
@@ -552,7 +552,7 @@ static void scan_paths_in_directory(struct scan *l, char *const *mark, size_t co
                 scan_names(l, mark, count, &below);
         else
                 scan_directory(l, mark[0], false, &below);
-        for (char *next; (next = path_set_pop(&below)) != NULL; free(next))
+        for (char *next; (next = path_set_pop(&below)) != nullptr; free(next))
                 if (!scan_is_stopped(l))
                         scan_directory(l, next, false, &below);
         l->rescan_paths.needs_full_scan |= below.needs_full_scan || scan_is_stopped(l);

@@ -81,7 +81,7 @@ static bool has_mounted_database(const struct scan *l, const struct scan_target 
             !realpath(l->tree->path, root))
                 return false;
         text_format(point, sizeof(point), "%s/%s", root, path);
-        DIR *d = is_local_mount(point) ? opendir(point) : NULL;
+        DIR *d = is_local_mount(point) ? opendir(point) : nullptr;
         if (!d)
                 return false;
         bool found = detect_database_directory(dirfd(d), ".");
@@ -99,11 +99,11 @@ const char *scan_skip_reason(const struct scan *l, const struct scan_target *t)
         if (inner_mounts_contain(l, t->dir, t->name, S_ISDIR(t->st.st_mode)))
                 return has_mounted_database(l, t) ? MOUNTED_DATABASE_MESSAGE : MOUNT_POINT_MESSAGE;
         if (S_ISREG(t->st.st_mode) || S_ISLNK(t->st.st_mode))
-                return NULL;
+                return nullptr;
         if (!S_ISDIR(t->st.st_mode))
                 return special_file_reason;
         if (!detect_database_directory(t->dir_fd, t->name))
-                return NULL;
+                return nullptr;
         return is_provided_otherwise(l, t->dir, t->name) ? managed_database_reason
                                                          : DATABASE_DIRECTORY_MESSAGE;
 }
@@ -329,7 +329,7 @@ void inner_mounts_destroy(struct inner_mounts *m)
         if (m->table)
                 fclose(m->table);
         path_set_clear(&m->points);
-        m->table = NULL;
+        m->table = nullptr;
 }
 
 /* --- Excluded paths (mirror rule M29) --- */

@@ -54,7 +54,7 @@ struct commit_watch *commit_watch_new(int dir, const char *name, struct sqlitedb
         struct commit_watch *w = malloc(sizeof(*w));
 
         if (!w)
-                return NULL;
+                return nullptr;
         *w = (struct commit_watch){.changed = changed, .sidecar = {-1, -1, -1}};
         text_copy(w->name, sizeof(w->name), name);
         w->events = fanotify_init(FAN_CLASS_NOTIF | FAN_CLOEXEC | FAN_NONBLOCK,
@@ -167,7 +167,7 @@ static void switch_sidecar(struct commit_watch *w, size_t kind, int fd)
         if (fstat(fd, &new) == 0 && fstat(w->sidecar[kind], &old) == 0 && old.st_ino == new.st_ino)
                 return;
         if (kind == SIDECAR_WAL) {
-                read_wal(w, NULL);
+                read_wal(w, nullptr);
                 w->wal = (struct sqlitedb_wal_position){0};
         }
         if (kind == SIDECAR_SHM && read_wal_index(w, &index))
@@ -206,7 +206,7 @@ static void handle_closed_file(struct commit_watch *w, int fd, pid_t pid)
 {
         pid_t *wal_user = &w->wal_users[(size_t)pid % ARRAY_SIZE(w->wal_users)];
         char path[LONG_PATH_SIZE];
-        const char *name = fd >= 0 && long_path_from_fd(fd, 0, path) > 0 ? strrchr(path, '/') : NULL;
+        const char *name = fd >= 0 && long_path_from_fd(fd, 0, path) > 0 ? strrchr(path, '/') : nullptr;
 
         /* SQLite closes the WAL before the database. A program such as cp closes only the database. */
         w->foreign_write |= !name || (has_suffix(name + 1, w->name, "") && w->uses_wal && *wal_user != pid);
@@ -268,7 +268,7 @@ enum commit_coverage commit_watch_check(struct commit_watch *w, int dir, int fd,
         if (db->log_type == SQLITEDB_JOURNAL)
                 read_journal(w, db->log_fd);
         bool indexed = read_wal_index(w, &index);
-        read_wal(w, is_linked(w->sidecar[SIDECAR_WAL]) ? &index : NULL);
+        read_wal(w, is_linked(w->sidecar[SIDECAR_WAL]) ? &index : nullptr);
         now->unseen = w->counted + index.commits - w->seen;
         now->counter = w->uses_wal                ? -2
                        : w->journal_counter != -1 ? w->journal_counter

@@ -105,7 +105,7 @@ static int copy_once(struct copy_attempt *a, const struct stat *file, const stru
         a->differed = own.st_size != file->st_size;
         if (a->differed && ftruncate(a->copy_fd, file->st_size) == -1)
                 return -errno;
-        int error = copy_changed_blocks(a, (uint64_t)file->st_size, a->filled ? unchanged : NULL);
+        int error = copy_changed_blocks(a, (uint64_t)file->st_size, a->filled ? unchanged : nullptr);
         a->filled |= !error;
         return error;
 }
@@ -120,7 +120,7 @@ static int try_copy_file(struct copy_attempt *a, struct sqlitedb *ret_state)
         *ret_state = (struct sqlitedb){.log_fd = -1};
         if (fstat(a->job->fd, &ret_state->file) == -1)
                 return -errno;
-        int error = copy_once(a, &ret_state->file, NULL);
+        int error = copy_once(a, &ret_state->file, nullptr);
         if (error || a->cloned)
                 return error;
         bool same =
@@ -153,7 +153,7 @@ static int try_copy_database(struct copy_attempt *a, int64_t waited_ms, struct s
                 error = has_free_space(a->copy_fd, &db->file) ? page_tracker_copy(job, db, a->passes > 0)
                                                               : -ENOSPC;
         } else if (!error) {
-                error = copy_once(a, &db->file, logged ? NULL : db);
+                error = copy_once(a, &db->file, logged ? nullptr : db);
                 error = error ? error
                               : sqlitedb_apply_log(db, job->fd, &(struct sqlitedb_copy){.fd = a->copy_fd});
         }
@@ -184,7 +184,7 @@ static int copy_with_retries(struct copy_attempt *a, struct sqlitedb *ret_state)
 
 int snapshot_copy(const struct snapshot_job *job, struct snapshot **copy, struct sqlitedb *ret_state)
 {
-        struct copy_attempt a = {.job = job, .filled = *copy != NULL};
+        struct copy_attempt a = {.job = job, .filled = *copy != nullptr};
         struct stat st;
 
         a.copy_fd = *copy ? (*copy)->fd : tree_create_scratch_file(job->tree);

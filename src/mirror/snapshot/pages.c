@@ -64,7 +64,7 @@ struct page_tracker *page_tracker_new(const struct snapshot_job *job, struct has
         struct page_tracker *t = malloc(sizeof(*t));
 
         if (!t)
-                return NULL;
+                return nullptr;
         *t = (struct page_tracker){.hasher = hasher,
                                    .inode = inode_of(job->fd),
                                    .dir_inode = inode_of(job->dir),
@@ -74,7 +74,7 @@ struct page_tracker *page_tracker_new(const struct snapshot_job *job, struct has
                 t->commits = commit_watch_new(job->dir, job->name, &t->stale);
         if (!t->commits) {
                 free(t);
-                return NULL;
+                return nullptr;
         }
         tracker_count++;
         return t;
@@ -94,7 +94,7 @@ void page_tracker_end(struct page_tracker **tracker)
         free(t->summary);
         free(t->history.changed_in);
         free(t);
-        *tracker = NULL;
+        *tracker = nullptr;
 }
 
 bool page_tracker_matches(const struct page_tracker *t, int dir, int fd)
@@ -111,7 +111,7 @@ void page_tracker_read_events(struct page_tracker *t)
 /* Resizes an array, and fills new elements with the byte `fill`. Returns the old array after a failure. */
 static void *resize_array(void *array, size_t old, size_t new, size_t element, int fill, int *error)
 {
-        char *resized = realloc(array, new *element);
+        char *resized = realloc(array, new * element);
 
         if (!resized) {
                 *error = -ENOMEM;
@@ -136,7 +136,7 @@ static int resize(struct page_tracker *t, uint64_t size)
         t->history.changed_in = resize_array(t->history.changed_in, old, new, sizeof(uint32_t), 0, &error);
         t->summary = resize_array(t->summary, old, new, page_size / HASH_SEGMENT_SIZE * sizeof(*t->summary),
                                   0, &error);
-        t->stale.count = t->copy.written.count = (uint32_t) new;
+        t->stale.count = t->copy.written.count = (uint32_t)new;
         tracked_bytes = total;
         return error;
 }
@@ -222,7 +222,7 @@ static int copy_database_file(const struct snapshot_job *job, const struct sqlit
         if (!error && t->needs_comparison && ioctl(t->copy.fd, FICLONE, job->fd) == 0)
                 memset(t->copy.written.marked, true, t->copy.written.count);
         else if (!error)
-                error = read_pages(job, job->fd, is_retry && t->history.generation > 0 ? db : NULL);
+                error = read_pages(job, job->fd, is_retry && t->history.generation > 0 ? db : nullptr);
         if (!error && t->needs_comparison) {
                 t->needs_comparison = false;
                 t->compared_ms = mirror_now_ms();
@@ -262,9 +262,9 @@ int page_tracker_finish(const struct snapshot_job *job, struct snapshot *s)
         uint8_t last[HASH_SEGMENT_SIZE];
         int error = resize(t, s->size);
 
-        error = error ? error : read_pages(job, s->fd, NULL);
+        error = error ? error : read_pages(job, s->fd, nullptr);
         error = error ? error : io_pread_all(s->fd, last, sizeof(last), s->size - sizeof(last));
-        uint32_t *changed_in = error ? NULL : malloc(t->stale.count * sizeof(*changed_in));
+        uint32_t *changed_in = error ? nullptr : malloc(t->stale.count * sizeof(*changed_in));
         if (!changed_in)
                 return error ? error : -ENOMEM;
         hash_from_summary(t->hasher, t->summary, s->size, last, s->hash);

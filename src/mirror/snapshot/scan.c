@@ -176,7 +176,7 @@ static enum content_result handle_snapshot_failure(struct read_context *r)
         int64_t now = clock_now_ns(CLOCK_MONOTONIC);
 
         if (f)
-                snapshots_set_current(l->snapshots, f, NULL);
+                snapshots_set_current(l->snapshots, f, nullptr);
         if (!busy_files_in_cooldown(l->busy_files, t->dir, t->name, now))
                 busy_files_start_cooldown(l->busy_files, t->dir, t->name, now, 0);
         return CONTENT_DEFERRED;
@@ -190,7 +190,7 @@ static void record_direct_read(struct read_context *r, bool borrow)
         struct snapshot_table *all = r->scan->snapshots;
         struct snapshot_file *f = borrow ? find_or_add_snapshot_entry(r) : snapshots_find(all, r->path);
         int fd = borrow && f ? fcntl(r->target->fd, F_DUPFD_CLOEXEC, 0) : -1;
-        struct snapshot *s = fd == -1 ? NULL : snapshot_new(fd);
+        struct snapshot *s = fd == -1 ? nullptr : snapshot_new(fd);
 
         if (!s) {
                 if (f)
@@ -405,8 +405,9 @@ enum content_result snapshot_read_file_or_copy(struct scan *l, struct scan_targe
 void snapshot_drop_if_stale(struct scan *l, const char *dir, const char *name, const struct item *is)
 {
         char path[ITEM_PATH_SIZE];
-        struct snapshot_file *f =
-                l->snapshots && item_path_join(dir, name, path) ? snapshots_find(l->snapshots, path) : NULL;
+        struct snapshot_file *f = l->snapshots && item_path_join(dir, name, path)
+                                          ? snapshots_find(l->snapshots, path)
+                                          : nullptr;
 
         if (f &&
             (f->read_failed || (f->current && memcmp(f->current->hash, is->hash, MIRROR_HASH_SIZE) != 0)))
@@ -433,7 +434,7 @@ bool snapshot_is_database_intact(struct scan *l, int dir_fd, const struct manife
         auto_close int fd = r->item.type == ITEM_FILE ? tree_open_entry(dir_fd, r->name) : -1;
         struct snapshot_job job = {
                 .tree = l->tree, .dir = dir_fd, .fd = fd, .name = r->name, .is_sqlite = true};
-        struct snapshot *s = NULL;
+        struct snapshot *s = nullptr;
         struct sqlitedb state;
 
         bool intact = fd >= 0 && sqlitedb_is_database(dir_fd, r->name, fd) &&

@@ -49,7 +49,7 @@ struct snapshot *snapshot_new(int fd)
 
         if (!snapshot) {
                 close(fd);
-                return NULL;
+                return nullptr;
         }
         snapshot->fd = fd;
         snapshot->references = 1;
@@ -72,7 +72,7 @@ struct snapshot_table *snapshots_new(void)
         struct snapshot_table *s = calloc(1, sizeof(*s));
 
         if (s)
-                pthread_mutex_init(&s->lock, NULL);
+                pthread_mutex_init(&s->lock, nullptr);
         return s;
 }
 
@@ -97,7 +97,7 @@ static struct snapshot_file **find_entry(struct snapshot_table *s, const char *p
 
 struct snapshot_file *snapshots_find(struct snapshot_table *s, const char *path)
 {
-        return s->count > 0 ? *find_entry(s, path) : NULL;
+        return s->count > 0 ? *find_entry(s, path) : nullptr;
 }
 
 struct snapshot_file *snapshots_add(struct snapshot_table *s, const char *path)
@@ -112,7 +112,7 @@ struct snapshot_file *snapshots_add(struct snapshot_table *s, const char *path)
                 return f;
         f = calloc(1, sizeof(*f) + size);
         if (!f)
-                return NULL;
+                return nullptr;
         memcpy(f->path, path, size);
         LOCK_SCOPE(&s->lock);
         *at = f;
@@ -143,7 +143,7 @@ void snapshots_set_current(struct snapshot_table *s, struct snapshot_file *f, st
         if (!snapshot)
                 return;
         snapshot_release(f->spare);
-        f->spare = previous && previous->updatable ? previous : NULL;
+        f->spare = previous && previous->updatable ? previous : nullptr;
         if (!f->spare)
                 snapshot_release(previous);
 }
@@ -152,14 +152,14 @@ struct snapshot *snapshots_take_spare(struct snapshot_file *f)
 {
         struct snapshot *spare = f->spare;
 
-        f->spare = NULL;
+        f->spare = nullptr;
         if (spare && spare->updatable && spare->references == 1) {
                 free(spare->history.changed_in);
                 spare->history = (struct page_history){0};
                 return spare;
         }
         snapshot_release(spare);
-        return NULL;
+        return nullptr;
 }
 
 void snapshots_for_each(struct snapshot_table *s, void (*visit)(void *user, struct snapshot_file *f),
@@ -248,7 +248,7 @@ static struct snapshot_pin *pin_current_snapshot(struct snapshot_reader *r, cons
                                                  const uint8_t *hash, bool *ret_stuck)
 {
         struct snapshot_table *s = r->snapshots;
-        struct snapshot_pin *pin = NULL, **bucket = &r->pin[nonzero_path_hash(path) % SNAPSHOT_BUCKETS];
+        struct snapshot_pin *pin = nullptr, **bucket = &r->pin[nonzero_path_hash(path) % SNAPSHOT_BUCKETS];
         size_t size = strlen(path) + 1;
 
         LOCK_SCOPE(&s->lock);
@@ -302,9 +302,9 @@ const struct snapshot *snapshot_reader_find(const struct snapshot_reader *r, con
                                             const char *name)
 {
         char path[ITEM_PATH_SIZE];
-        const struct snapshot_pin *pin = item_path_join(dir, name, path) ? find_pin(r, path) : NULL;
+        const struct snapshot_pin *pin = item_path_join(dir, name, path) ? find_pin(r, path) : nullptr;
 
-        return pin ? pin->snapshot : NULL;
+        return pin ? pin->snapshot : nullptr;
 }
 
 int snapshot_reader_open(struct snapshot_reader *r, const char *dir, const char *name)
@@ -318,7 +318,7 @@ int snapshot_reader_open(struct snapshot_reader *r, const char *dir, const char 
         struct snapshot_pin *pin = find_pin(r, path);
         r->requested[id % SNAPSHOT_REQUEST_SLOTS] = id;
         if (!pin)
-                pin = pin_current_snapshot(r, path, NULL, &stuck);
+                pin = pin_current_snapshot(r, path, nullptr, &stuck);
         if (!pin)
                 return stuck ? -ESTALE : -ENOENT;
         pin->sent = true;

@@ -146,7 +146,8 @@ struct snapshot_job {
  * or NULL to create one; a snapshot may be created even if the call fails. `*ret_state` describes the file
  * before the copy, and holds no open descriptor. Returns 0, -EAGAIN if the file changes too often, or another
  * negative errno. */
-[[nodiscard]] int snapshot_copy(const struct snapshot_job *job, struct snapshot **copy, struct sqlitedb *ret_state);
+[[nodiscard]] int snapshot_copy(const struct snapshot_job *job, struct snapshot **copy,
+                                struct sqlitedb *ret_state);
 
 /* --- pages.c --- */
 
@@ -167,7 +168,8 @@ void page_tracker_read_events(struct page_tracker *t);
 /* The steps of snapshot_copy(): make `copy` equal to `current`, attempt to update it to the state `db`, and set
  * the hash and history of the result. Each returns 0 or a negative errno; -ENOTSUP means that the database
  * cannot be tracked any longer. Any error except -EAGAIN requires page_tracker_end(). */
-[[nodiscard]] int page_tracker_begin(struct page_tracker *t, int copy, bool is_new, const struct snapshot *current);
+[[nodiscard]] int page_tracker_begin(struct page_tracker *t, int copy, bool is_new,
+                                     const struct snapshot *current);
 int page_tracker_copy(const struct snapshot_job *job, const struct sqlitedb *db, bool is_retry);
 int page_tracker_finish(const struct snapshot_job *job, struct snapshot *s);
 /* Returns the generation of the snapshot with this hash, or 0 if it is unknown. */

@@ -180,7 +180,7 @@ static int apply_wal(const struct sqlitedb *db, struct sqlitedb_copy *copy)
 {
         memcpy(copy->wal.header, db->header, sizeof(db->header));
         struct sqlitedb_wal_position last = copy->wal;
-        int error = sqlitedb_read_wal(db->log_fd, &last, UINT32_MAX, NULL, NULL);
+        int error = sqlitedb_read_wal(db->log_fd, &last, UINT32_MAX, nullptr, nullptr);
         struct page_writer writer = {.copy = copy, .pages = last.pages};
 
         if (error || last.frames == 0)

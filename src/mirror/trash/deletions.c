@@ -51,7 +51,7 @@ static bool grow_table(struct arrival_set *s)
 {
         struct arrival_set larger = {.used = s->used, .size = s->size ? 2 * s->size : 256};
 
-        larger.slot = larger.size <= SLOTS_MAX ? calloc(larger.size, sizeof(*larger.slot)) : NULL;
+        larger.slot = larger.size <= SLOTS_MAX ? calloc(larger.size, sizeof(*larger.slot)) : nullptr;
         if (!larger.slot)
                 return false;
         for (size_t i = 0; i < s->size; i++)
@@ -74,19 +74,19 @@ static void arrivals_add(struct arrivals *a, uint64_t key, const char *path)
         s->used += slot->key == 0;
         free(slot->path);
         *slot = (struct arrival){
-                .key = key | USED_BIT, .count = slot->count + 1, .path = path ? strdup(path) : NULL};
+                .key = key | USED_BIT, .count = slot->count + 1, .path = path ? strdup(path) : nullptr};
 }
 
 /* Returns the record for `key`, or NULL if the key is unknown or its `count` has dropped to 0. */
 static struct arrival *arrivals_find(struct arrivals *a, uint64_t key)
 {
         for (int i = 0; i < 2; i++) {
-                struct arrival *slot = a->set[i].size ? find_slot(&a->set[i], key) : NULL;
+                struct arrival *slot = a->set[i].size ? find_slot(&a->set[i], key) : nullptr;
 
                 if (slot && slot->count > 0)
                         return slot;
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Forgets the keys that were added before the previous call of this function. A key thus survives exactly one
@@ -164,7 +164,7 @@ struct deletion_tracker *deletions_new(struct trash *trash, int64_t keep_ms)
         if (d) {
                 d->trash = trash;
                 d->keep_ms = keep_ms;
-                pthread_mutex_init(&d->lock, NULL);
+                pthread_mutex_init(&d->lock, nullptr);
         }
         return d;
 }
@@ -203,9 +203,9 @@ void deletions_record_received_file(struct applier *c, const struct queued_chang
         /* was_renamed() must find the entry again. It can look up a regular file by its hash, so only
          * directories and symbolic links need their path stored. */
         arrivals_add(&d->arrivals, content_key(&w->item),
-                     w->item.type != ITEM_FILE && item_path_join(w->dir, w->name, path) ? path : NULL);
+                     w->item.type != ITEM_FILE && item_path_join(w->dir, w->name, path) ? path : nullptr);
         if (w->item.size >= LARGE_FILE_BYTES)
-                arrivals_add(&d->arrivals, inode_key(inode), NULL);
+                arrivals_add(&d->arrivals, inode_key(inode), nullptr);
 }
 
 static bool is_new_name(struct applier *c, const char *dir, const struct manifest_row *r,
@@ -247,7 +247,7 @@ static void trash_unless_renamed(struct applier *c, int at, const char *file, co
 {
         struct deletion_tracker *d = c->deletions;
         bool in_use =
-                st->st_nlink > 1 && manifest_first(manifest_find_by_inode(c->manifest, st->st_ino), NULL);
+                st->st_nlink > 1 && manifest_first(manifest_find_by_inode(c->manifest, st->st_ino), nullptr);
 
         if (was_renamed(c, path, is) || (in_use && arrivals_find(&d->arrivals, inode_key(st->st_ino))))
                 return;

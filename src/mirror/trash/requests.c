@@ -121,7 +121,7 @@ static int list_trash(struct list_filter *s, bool with_dropped)
 
 void trash_handle_list_request(struct mirror_request *r)
 {
-        int64_t since_ms = json_get_integer(r->arguments, "since_ms"), now_ms = time(NULL) * 1000LL;
+        int64_t since_ms = json_get_integer(r->arguments, "since_ms"), now_ms = time(nullptr) * 1000LL;
         struct list_filter s = {.request = r,
                                 .earliest_ns =
                                         since_ms > 0 && since_ms < now_ms ? (now_ms - since_ms) * 1000000 : 0,
@@ -312,7 +312,7 @@ static int restore_replace(struct mirror *m, const struct mirror_tree *tree, con
 static int restore_create_root_only_dir(struct mirror *m, const struct mirror_tree *tree, const char *path)
 {
         const struct item is = {
-                .mode = 0700, .uid = geteuid(), .gid = getegid(), .mtime = time(NULL) * NS_PER_SECOND};
+                .mode = 0700, .uid = geteuid(), .gid = getegid(), .mtime = time(nullptr) * NS_PER_SECOND};
         const char *name;
         auto_close int at = tree_open_parent(tree->root, path, &name);
         int error = at < 0 ? at : entry_create(at, name, &is, -1);
@@ -455,7 +455,7 @@ static bool add_candidate(struct restore_job *s, size_t node, json_t *row)
         const char *name = item_path_split(id + offset, dir);
         if (!item_path_is_valid(dir, name) || tree_is_reserved_path(dir, name))
                 return false;
-        char *copy = ARRAY_RESERVE(s->candidate, s->capacity, s->count + 1) ? strdup(id) : NULL;
+        char *copy = ARRAY_RESERVE(s->candidate, s->capacity, s->count + 1) ? strdup(id) : nullptr;
         if (copy)
                 s->candidate[s->count++] = (struct restore_candidate){
                         .id = copy,
@@ -468,7 +468,7 @@ static bool add_candidate(struct restore_job *s, size_t node, json_t *row)
                         .deleted_ns = json_get_integer(row, "deleted_ns"),
                         .mtime = json_get_integer(row, "mtime"),
                         .inode = json_get_integer(row, "inode")};
-        return copy != NULL;
+        return copy != nullptr;
 }
 
 /* Asks one node for the deleted entries that it keeps, and adds them to `s->candidate`. If the node does not
@@ -524,7 +524,8 @@ static void choose_versions(struct restore_job *s)
         if (s->count > 0)
                 qsort(s->candidate, s->count, sizeof(*s->candidate), compare_candidates);
         for (size_t i = 0; i < s->count; i++) {
-                struct restore_candidate c = s->candidate[i], *best = kept ? &s->candidate[kept - 1] : NULL;
+                struct restore_candidate c = s->candidate[i],
+                                         *best = kept ? &s->candidate[kept - 1] : nullptr;
                 bool is_first = !best || strcmp(best->path, c.path) != 0;
                 bool better = !is_first && (c.directory != best->directory && c.optional != best->optional
                                                     ? best->optional
@@ -563,7 +564,7 @@ static void drop_unneeded_parents(struct restore_job *s)
         size_t kept = 0;
 
         for (size_t i = s->count; i-- > 0;) {
-                struct restore_candidate *above = NULL;
+                struct restore_candidate *above = nullptr;
 
                 if (s->candidate[i].optional)
                         continue;
@@ -651,7 +652,7 @@ static void report_result(struct restore_job *s, struct restore_candidate *c, in
                                        c->restored ? "restored"
                                        : c->failed ? "failed"
                                                    : "exists",
-                                       !c->failed ? NULL
+                                       !c->failed ? nullptr
                                        : why[0]   ? why
                                                   : describe_error(error));
         if (c->restored && c->replaces)
@@ -854,7 +855,7 @@ static void release_from_quarantine(struct restore_job *s, size_t node)
                                 json_array_append_new(entries, encode_entry(c, &bytes));
                 }
                 struct channel *call =
-                        bytes == 0 ? NULL
+                        bytes == 0 ? nullptr
                                    : request_send_to_node(s->request->mirror,
                                                           get_node_field(s, node, "address"), arguments, why);
                 if (call)

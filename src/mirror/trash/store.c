@@ -36,7 +36,7 @@ static bool is_writable_only_by_self(int fd)
 static bool quarantine_trash(const struct mirror_tree *tree)
 {
         int quarantine_fd = tree->work_fd[WORK_DIR_QUARANTINE];
-        time_t now = time(NULL);
+        time_t now = time(nullptr);
         char name[64];
         struct tm tm;
 
@@ -115,7 +115,7 @@ static bool read_times_xattr(int fd, const char *attribute, int64_t *ret_deleted
                 return false;
         text[n] = '\0';
         *ret_deleted_ns = strtoll(text, &end, 10);
-        *ret_mtime = strtoll(end, NULL, 10);
+        *ret_mtime = strtoll(end, nullptr, 10);
         return true;
 }
 
@@ -284,7 +284,7 @@ int trash_make_directories(int store, const struct mirror_tree *tree, const char
                 if (!is_new || fd < 0)
                         continue;
                 auto_close int original = entry_open(tree->root, entry_from_id(part).path, &is);
-                on_new(user, fd, part, original >= 0 && is.type == ITEM_DIRECTORY ? &is : NULL);
+                on_new(user, fd, part, original >= 0 && is.type == ITEM_DIRECTORY ? &is : nullptr);
         }
         return fd;
 }
@@ -303,7 +303,7 @@ static int make_quarantine_directory(const struct mirror_tree *tree, char *gener
                                      const char *dir)
 {
         char id[ITEM_PATH_SIZE], suffix[16] = "";
-        time_t now = time(NULL);
+        time_t now = time(nullptr);
         struct tm tm;
 
         if (!generation[0])
@@ -313,7 +313,7 @@ static int make_quarantine_directory(const struct mirror_tree *tree, char *gener
         if (text_format(id, sizeof(id), "%s%s/%s", generation, suffix, dir) + ITEM_NAME_SIZE >= sizeof(id))
                 return -ENAMETOOLONG;
         return trash_make_directories(tree->work_fd[WORK_DIR_QUARANTINE], tree, id, copy_directory_attributes,
-                                      NULL);
+                                      nullptr);
 }
 
 int quarantine_prepare(const struct mirror_tree *tree, char generation[static QUARANTINE_GENERATION_SIZE],
@@ -489,8 +489,8 @@ void trash_dropped_expire(int trash, int64_t until_ns)
 static int read_log(int trash, const char *log, const char *top, trash_entry_fn *on_entry, void *user)
 {
         int fd = openat(trash, log, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-        FILE *f = fd == -1 ? NULL : fdopen(fd, "r");
-        char *record = NULL, *end;
+        FILE *f = fd == -1 ? nullptr : fdopen(fd, "r");
+        char *record = nullptr, *end;
         size_t size = 0;
 
         if (!f) {

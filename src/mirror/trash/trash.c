@@ -257,7 +257,7 @@ static void advance_oldest_minute(struct trash_share *s, int trash)
 /* In the comparison, `share` is also charged `cost` bytes for the entry that is about to be added. */
 static struct trash_share *find_largest_share(struct trash_usage *u, size_t share, int64_t cost)
 {
-        struct trash_share *largest = NULL;
+        struct trash_share *largest = nullptr;
         int64_t maximum = 0;
 
         for (size_t i = 0; i < TRASH_SHARE_COUNT; i++) {
@@ -535,7 +535,7 @@ static void *run_cleanup_thread(void *user)
                 while (remove_one_if_needed(t, expired, t->limit, 0))
                         ;
         }
-        return NULL;
+        return nullptr;
 }
 
 /* --- The trash directory --- */
@@ -545,15 +545,15 @@ struct trash *trash_new(int64_t keep_ms, int64_t size_limit)
         struct trash *t = calloc(1, sizeof(*t));
 
         if (!t)
-                return NULL;
+                return nullptr;
         t->keep_ns = keep_ms * 1000000;
         t->limit = keep_ms ? size_limit : 0;
         t->dir = -1;
-        pthread_mutex_init(&t->lock, NULL);
+        pthread_mutex_init(&t->lock, nullptr);
         if (mirror_start_thread(run_cleanup_thread, t) == 0)
                 return t;
         free(t);
-        return NULL;
+        return nullptr;
 }
 
 static void attach_to_tree(struct trash *t, const struct mirror_tree *tree, bool create)

@@ -84,7 +84,8 @@ int64_t trash_parse_generation_time(const char *name);
 /* Visits the per-minute trash directories (generations) whose names begin with `prefix`, oldest first. In
  * each, visits the directories above `top`, `top` itself, and everything below it. A directory precedes its
  * entries. Returns 0, or a negative errno if something could not be read. */
-[[nodiscard]] int trash_walk(int trash, const char *prefix, const char *top, trash_entry_fn *on_entry, void *user);
+[[nodiscard]] int trash_walk(int trash, const char *prefix, const char *top, trash_entry_fn *on_entry,
+                             void *user);
 /* Works like trash_walk() for the quarantine, which has the same layout but other names for its generations. An
  * entry counts as deleted at the time at which it was quarantined. */
 int trash_walk_quarantine(const struct mirror_tree *tree, const char *top, trash_entry_fn *on_entry,
@@ -104,16 +105,17 @@ typedef void trash_new_directory_fn(const void *user, int fd, const char *id, co
 /* Opens the directory `id` of the trash or quarantine `store`, and creates it with its parents if necessary.
  * Returns a descriptor or a negative errno. */
 [[nodiscard]] int trash_make_directories(int store, const struct mirror_tree *tree, const char *id,
-                           trash_new_directory_fn *on_new, const void *user);
+                                         trash_new_directory_fn *on_new, const void *user);
 
 /* Moves `file` from the directory `from` into the quarantine, under its former path. An empty `generation` is
  * set to the present time. Returns 0 or a negative errno. */
-[[nodiscard]] int quarantine_add(const struct mirror_tree *tree, char generation[static QUARANTINE_GENERATION_SIZE],
-                   int from, const char *file, const char *path);
+[[nodiscard]] int quarantine_add(const struct mirror_tree *tree,
+                                 char generation[static QUARANTINE_GENERATION_SIZE], int from,
+                                 const char *file, const char *path);
 /* Creates the directories that are needed to quarantine a file of the tree's directory `dir`. Returns 0, or a
  * negative errno if there is no space for them. */
-[[nodiscard]] int quarantine_prepare(const struct mirror_tree *tree, char generation[static QUARANTINE_GENERATION_SIZE],
-                       const char *dir);
+[[nodiscard]] int quarantine_prepare(const struct mirror_tree *tree,
+                                     char generation[static QUARANTINE_GENERATION_SIZE], const char *dir);
 
 /* --- The names of owners ---
  *

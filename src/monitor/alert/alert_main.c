@@ -57,9 +57,9 @@ const char *alert_format_url_origin(const char *url, char text[static URL_ORIGIN
 {
         const char *host = strstr(url, "://");
         size_t n = host ? strcspn(host + 3, "/?#") : 0;
-        const char *at = host ? memrchr(host + 3, '@', n) : NULL;
+        const char *at = host ? memrchr(host + 3, '@', n) : nullptr;
 
-        if (host == NULL)
+        if (host == nullptr)
                 return strcpy(text, "the configured URL");
         host += 3;
         text_format(text, URL_ORIGIN_SIZE, "%.*s%.*s", (int)(host - url), url,
@@ -110,7 +110,7 @@ static bool read_message(struct alert_message *m)
         char *text = malloc(INPUT_MESSAGE_SIZE_MAX);
         size_t n = text ? fread(text, 1, INPUT_MESSAGE_SIZE_MAX, stdin) : 0;
 
-        m->json = text ? json_loadb(text, n, 0, NULL) : NULL;
+        m->json = text ? json_loadb(text, n, 0, nullptr) : nullptr;
         free(text);
         if (!json_is_object(m->json)) {
                 alert_print_failure(
@@ -193,7 +193,7 @@ static bool is_permanent_http_error(long status)
 
 static int call_webhook(struct alert_message *m)
 {
-        struct curl_slist *headers = NULL;
+        struct curl_slist *headers = nullptr;
         char *body = json_dumps(json_object_get(m->json, "message"), JSON_COMPACT);
         char bearer[SECRET_MAX + 64], origin[URL_ORIGIN_SIZE];
         struct webhook_response answer = {0};
@@ -202,8 +202,7 @@ static int call_webhook(struct alert_message *m)
         long status = 0;
         bool has_type = false;
 
-        json_array_foreach(json_object_get(m->json, "header"), i, header)
-        {
+        json_array_foreach (json_object_get(m->json, "header"), i, header) {
                 has_type |= strncasecmp(json_string_value(header), "Content-Type:", 13) == 0;
                 /* Ignore a configured Content-Length header, because it would truncate the message. */
                 if (strncasecmp(json_string_value(header), "Content-Length:", 15) != 0)
@@ -280,11 +279,11 @@ static void write_journal_field(FILE *to, const char *name, const char *value)
 
 static int log_to_journal(const char *program, int priority, const char *text, const char *const *fields)
 {
-        char number[16], facility[16], *bytes = NULL;
+        char number[16], facility[16], *bytes = nullptr;
         size_t n;
         FILE *to = open_memstream(&bytes, &n);
 
-        if (to == NULL)
+        if (to == nullptr)
                 return -ENOMEM;
         snprintf(number, sizeof(number), "%d", priority);
         snprintf(facility, sizeof(facility), "%d", LOG_FAC(LOG_DAEMON));
@@ -292,7 +291,7 @@ static int log_to_journal(const char *program, int priority, const char *text, c
         write_journal_field(to, "PRIORITY", number);
         write_journal_field(to, "SYSLOG_FACILITY", facility);
         write_journal_field(to, "SYSLOG_IDENTIFIER", program);
-        for (; fields[0] != NULL; fields += 2)
+        for (; fields[0] != nullptr; fields += 2)
                 write_journal_field(to, fields[0], fields[1]);
         fclose(to);
         int r = send_datagram(JOURNAL_SOCKET_PATH, bytes, n);
@@ -304,7 +303,7 @@ static int log_to_journal(const char *program, int priority, const char *text, c
 static int log_to_syslog(const char *program, int priority, const char *text)
 {
         char line[1024], when[32];
-        time_t now = time(NULL);
+        time_t now = time(nullptr);
         struct tm tm;
         int n;
 
@@ -329,31 +328,24 @@ static int system_log_write(const char *program, int priority, const char *text,
 /* Checks that the journal or syslog is listening, without writing anything. Returns 0 or a negative errno. */
 static int system_log_probe(void)
 {
-        return send_datagram(JOURNAL_SOCKET_PATH, NULL, 0) == 0 ? 0
-                                                                : send_datagram(SYSLOG_SOCKET_PATH, NULL, 0);
+        return send_datagram(JOURNAL_SOCKET_PATH, nullptr, 0) == 0
+                       ? 0
+                       : send_datagram(SYSLOG_SOCKET_PATH, nullptr, 0);
 }
 
 static int log_notification(const struct alert_message *m, const json_t *one)
 {
         const char *alert = json_get_string(one, "alert");
         bool good = TEXT_IS_ONE_OF(alert, "up", "moved", "acknowledged", "resolved");
-        const char *fields[] = {"HAVEN_CLUSTER",
-                                alert_get_string(m, "cluster"),
-                                "HAVEN_ALERT",
-                                alert,
-                                "HAVEN_EVENT",
-                                json_get_string(one, "event"),
-                                "HAVEN_SUBJECT",
-                                json_get_string(one, "subject"),
-                                "HAVEN_TEXT",
-                                json_get_string(one, "text"),
-                                "HAVEN_NODE",
-                                json_get_string(one, "node"),
-                                "HAVEN_TIME",
-                                json_get_string(one, "time"),
-                                "HAVEN_ID",
-                                alert_get_string(m, "id"),
-                                NULL};
+        const char *fields[] = {"HAVEN_CLUSTER", alert_get_string(m, "cluster"),
+                                "HAVEN_ALERT",   alert,
+                                "HAVEN_EVENT",   json_get_string(one, "event"),
+                                "HAVEN_SUBJECT", json_get_string(one, "subject"),
+                                "HAVEN_TEXT",    json_get_string(one, "text"),
+                                "HAVEN_NODE",    json_get_string(one, "node"),
+                                "HAVEN_TIME",    json_get_string(one, "time"),
+                                "HAVEN_ID",      alert_get_string(m, "id"),
+                                nullptr};
         char text[1024];
 
         text_format(text, sizeof(text), "%s: %s %s: %s", alert_get_string(m, "cluster"), alert,
@@ -380,7 +372,7 @@ static const char *why_not_executable(const char *path)
 
         if (stat(path, &st) == -1 || access(path, X_OK) == -1)
                 return strerror(errno);
-        return S_ISREG(st.st_mode) ? NULL : "not a regular file";
+        return S_ISREG(st.st_mode) ? nullptr : "not a regular file";
 }
 
 static int probe_program(const char *path)

@@ -51,7 +51,7 @@ const struct config_alert *alert_queue_find_alert(const struct alert_queue *queu
         for (size_t i = 0; i < queue->config->alert_count; i++)
                 if (strcmp(queue->config->alert[i].name, name) == 0)
                         return &queue->config->alert[i];
-        return NULL;
+        return nullptr;
 }
 
 static struct alert_destination *find_or_add_destination(struct alert_queue *queue, const char *name,
@@ -59,13 +59,13 @@ static struct alert_destination *find_or_add_destination(struct alert_queue *que
 {
         struct alert_destination *dest = queue->destinations;
 
-        while (dest != NULL && (strcmp(dest->name, name) != 0 || strcmp(dest->recipient, only) != 0))
+        while (dest != nullptr && (strcmp(dest->name, name) != 0 || strcmp(dest->recipient, only) != 0))
                 dest = dest->next;
-        if (dest != NULL)
+        if (dest != nullptr)
                 return dest;
         dest = calloc(1, sizeof(*dest));
-        if (dest == NULL)
-                return NULL;
+        if (dest == nullptr)
+                return nullptr;
         dest->queue = queue;
         text_copy(dest->name, sizeof(dest->name), name);
         text_copy(dest->recipient, sizeof(dest->recipient), only);
@@ -135,31 +135,31 @@ static const struct config_alert *find_longest_backlog(const struct alert_queue 
                 if (++count[i] > count[longest])
                         longest = i;
         }
-        return longest < ALERTS_MAX ? &queue->config->alert[longest] : NULL;
+        return longest < ALERTS_MAX ? &queue->config->alert[longest] : nullptr;
 }
 
 /* Makes room for another notification. A broken destination must not displace the notifications of the others. */
 static void drop_least_important_notification(struct alert_queue *queue)
 {
         const struct config_alert *a = find_longest_backlog(queue);
-        const struct alert_record *r, *victim = NULL;
+        const struct alert_record *r, *victim = nullptr;
         struct notification n, drop = {0};
 
         for (struct alert_cursor at = {queue->alert_state, ALERT_RECORD_NOTIFICATION};
              (r = alert_state_next(&at));)
                 if (read_notification(r, &n) && alert_queue_find_alert(queue, n.alert) == a &&
-                    (victim == NULL || notification_has_lower_priority(&n, &drop))) {
+                    (victim == nullptr || notification_has_lower_priority(&n, &drop))) {
                         victim = r;
                         drop = n;
                 }
-        if (victim == NULL)
+        if (victim == nullptr)
                 return;
         log_error(
                 "alert %s: the queue of undelivered alerts is full (%d messages), so one alert%s%s was dropped. The dropped alert was \"%s %s: %s\"",
                 drop.alert, ALERT_QUEUE_CAPACITY, drop.recipient[0] ? " for " : "", drop.recipient,
                 config_alert_event_name(drop.event), drop.subject, drop.text);
         struct alert_destination *dest = find_or_add_destination(queue, drop.alert, "");
-        if (dest != NULL)
+        if (dest != nullptr)
                 record_dropped_notification(dest);
         alert_state_erase(queue->alert_state, victim->key, wall_clock_seconds());
 }
@@ -168,7 +168,7 @@ bool alert_queue_knows(const struct alert_queue *queue, const char *id)
 {
         uint64_t key = alert_state_key(ALERT_RECORD_NOTIFICATION, id);
 
-        return alert_state_get(queue->alert_state, key) != NULL ||
+        return alert_state_get(queue->alert_state, key) != nullptr ||
                alert_state_is_erased(queue->alert_state, key);
 }
 
@@ -216,12 +216,12 @@ void alert_queue_add(struct alert_queue *queue, int alert, unsigned on, const ch
 /* The name of a watch also selects the subjects WATCH:SERVICE. */
 bool alert_matches_subject(const struct config_alert *a, const char *subject)
 {
-        for (char **name = a->subjects; name != NULL && *name != NULL; name++) {
+        for (char **name = a->subjects; name != nullptr && *name != nullptr; name++) {
                 size_t n = strlen(*name);
                 if (strncmp(*name, subject, n) == 0 && (subject[n] == '\0' || subject[n] == ':'))
                         return true;
         }
-        return a->subjects == NULL;
+        return a->subjects == nullptr;
 }
 
 /* --- Which node delivers --- */
@@ -314,7 +314,7 @@ static struct delivery_history read_delivery_history(const struct alert_queue *q
                 alert_state_get(queue->alert_state, alert_state_key(ALERT_RECORD_DELIVERY_HISTORY, alert));
         struct delivery_history s = {0};
 
-        if (r != NULL)
+        if (r != nullptr)
                 (void)delivery_history_decode(r->bytes, r->size, &s);
         return s;
 }
@@ -351,7 +351,7 @@ static void record_delivery(struct alert_destination *dest, bool is_informationa
         const struct config_alert *a = alert_queue_find_alert(dest->queue, dest->name);
         struct delivery_history s = read_delivery_history(dest->queue, dest->name);
 
-        if (a == NULL)
+        if (a == nullptr)
                 return;
         if (!is_informational || !config_alert_is_pager(a))
                 delivery_history_add(&s, instant_wall_clock_us(), a->most_window);
@@ -420,11 +420,11 @@ static void finish_batch(struct alert_destination *dest, const char *left)
                 const struct alert_record *r = alert_state_get(queue->alert_state, dest->batch[i]);
                 struct notification n;
 
-                if (r == NULL || !read_notification(r, &n))
+                if (r == nullptr || !read_notification(r, &n))
                         continue;
                 open_keys_note_delivery(queue, &n);
                 for (const char *at = left; *at != '\0';
-                     at += strcspn(at, "\n") + (strchr(at, '\n') != NULL)) {
+                     at += strcspn(at, "\n") + (strchr(at, '\n') != nullptr)) {
                         snprintf(n.recipient, sizeof(n.recipient), "%.*s", (int)strcspn(at, "\n"), at);
                         snprintf(id, sizeof(id), "%016llx %s", (unsigned long long)dest->batch[i],
                                  n.recipient);
@@ -590,7 +590,7 @@ static void on_delivery_done(void *user, enum delivery_result end, const char *w
         const struct config_alert *a = alert_queue_find_alert(dest->queue, dest->name);
 
         assert(a); /* A reload aborts the deliveries of removed alerts. */
-        dest->delivery = NULL;
+        dest->delivery = nullptr;
         dest->may_accept_others = false;
         if (end == DELIVERY_SUCCEEDED) {
                 handle_success(dest, why, details);
@@ -614,7 +614,7 @@ static size_t read_batch_notifications(struct alert_destination *dest,
         for (size_t i = 0; i < dest->count; i++) {
                 const struct alert_record *r = alert_state_get(dest->queue->alert_state, dest->batch[i]);
 
-                if (r != NULL && should_deliver_locally(dest->queue, r) &&
+                if (r != nullptr && should_deliver_locally(dest->queue, r) &&
                     read_notification(r, &notice[count]))
                         dest->batch[count++] = dest->batch[i];
         }
@@ -714,10 +714,10 @@ static void abort_if_delivered_elsewhere(struct alert_destination *dest, const s
         for (size_t i = 0; i < dest->count; i++)
                 if (alert_state_get(dest->queue->alert_state, dest->batch[i]))
                         return;
-        if (dest->delivery == NULL || a->argv)
+        if (dest->delivery == nullptr || a->argv)
                 return;
         delivery_abort(dest->delivery);
-        dest->delivery = NULL;
+        dest->delivery = nullptr;
         dest->count = 0;
 }
 
@@ -732,7 +732,7 @@ static span deliver_if_due(struct alert_destination *dest, const struct config_a
         size_t most = MIN(delivery_max_batch_size(a), dest->batch_limit ? dest->batch_limit : SIZE_MAX);
 
         abort_if_delivered_elsewhere(dest, a);
-        if (dest->delivery != NULL)
+        if (dest->delivery != nullptr)
                 return SPAN_ZERO;
         if (!has_turn(dest, a, now))
                 return queue->role == ALERT_QUEUE_LEADER ? span_s(1) : SPAN_ZERO;
@@ -789,9 +789,9 @@ void alert_queue_deliver_due(struct alert_queue *queue)
         span soonest = SPAN_ZERO;
 
         update_destinations(queue);
-        for (struct alert_destination *dest = queue->destinations; dest != NULL; dest = dest->next) {
+        for (struct alert_destination *dest = queue->destinations; dest != nullptr; dest = dest->next) {
                 const struct config_alert *a = alert_queue_find_alert(queue, dest->name);
-                span wait = a != NULL ? deliver_if_due(dest, a) : SPAN_ZERO;
+                span wait = a != nullptr ? deliver_if_due(dest, a) : SPAN_ZERO;
 
                 if (wait.us > 0)
                         soonest = soonest.us > 0 ? span_min(soonest, wait) : wait;
@@ -822,8 +822,8 @@ void alert_queue_set_role(struct alert_queue *queue, enum alert_queue_role role)
         /* Discard the batches and retry delays, because this node's role (leader, standby or leaderless) has
          * changed. It is now responsible for different notifications, and a delivery that failed before may
          * succeed. */
-        for (struct alert_destination *dest = queue->destinations; dest != NULL; dest = dest->next)
-                if (dest->delivery == NULL) {
+        for (struct alert_destination *dest = queue->destinations; dest != nullptr; dest = dest->next)
+                if (dest->delivery == nullptr) {
                         dest->count = 0;
                         dest->retry_delay = SPAN_ZERO;
                 }
@@ -838,7 +838,7 @@ int alert_queue_new(uv_loop_t *loop, const struct config *config, int self, stru
 {
         struct alert_queue *queue = calloc(1, sizeof(*queue));
 
-        if (queue == NULL || !text_copy(queue->program, sizeof(queue->program), program)) {
+        if (queue == nullptr || !text_copy(queue->program, sizeof(queue->program), program)) {
                 free(queue);
                 return -ENOMEM;
         }
@@ -857,13 +857,13 @@ int alert_queue_new(uv_loop_t *loop, const struct config *config, int self, stru
 
 void alert_queue_free(struct alert_queue *queue)
 {
-        if (queue == NULL)
+        if (queue == nullptr)
                 return;
-        while (queue->destinations != NULL) {
+        while (queue->destinations != nullptr) {
                 struct alert_destination *dest = queue->destinations;
 
                 queue->destinations = dest->next;
-                if (dest->delivery != NULL)
+                if (dest->delivery != nullptr)
                         delivery_abort(dest->delivery);
                 free(dest);
         }
@@ -888,7 +888,7 @@ static void erase_orphaned_records(struct alert_queue *queue)
              (r = alert_state_next(&at));) {
                 struct notification n;
 
-                if (!read_notification(r, &n) || alert_queue_find_alert(queue, n.alert) == NULL)
+                if (!read_notification(r, &n) || alert_queue_find_alert(queue, n.alert) == nullptr)
                         alert_state_erase(queue->alert_state, r->key, wall_clock_seconds());
         }
         for (struct alert_cursor at = {queue->alert_state, ALERT_RECORD_DELIVERY_HISTORY};
@@ -900,13 +900,13 @@ static void erase_orphaned_records(struct alert_queue *queue)
 
 static void free_removed_destinations(struct alert_queue *queue)
 {
-        for (struct alert_destination **at = &queue->destinations, *t; (t = *at) != NULL;) {
-                if (alert_queue_find_alert(queue, t->name) != NULL) {
+        for (struct alert_destination **at = &queue->destinations, *t; (t = *at) != nullptr;) {
+                if (alert_queue_find_alert(queue, t->name) != nullptr) {
                         at = &t->next;
                         continue;
                 }
                 *at = t->next;
-                if (t->delivery != NULL)
+                if (t->delivery != nullptr)
                         delivery_abort(t->delivery);
                 free(t);
         }
@@ -916,8 +916,8 @@ void alert_queue_retry_now(struct alert_queue *queue, const char *alert)
 {
         for (size_t i = 0; !alert && i < queue->config->alert_count; i++)
                 set_pause(queue, queue->config->alert[i].name, SPAN_ZERO);
-        for (struct alert_destination *dest = queue->destinations; dest != NULL; dest = dest->next)
-                if (dest->retry_delay.us > 0 && (alert == NULL || strcmp(dest->name, alert) == 0))
+        for (struct alert_destination *dest = queue->destinations; dest != nullptr; dest = dest->next)
+                if (dest->retry_delay.us > 0 && (alert == nullptr || strcmp(dest->name, alert) == 0))
                         dest->retry_at = INSTANT_LONG_AGO;
         schedule_delivery(queue, span_ms(1));
 }
@@ -928,7 +928,7 @@ void alert_queue_reload(struct alert_queue *queue, const struct config *config, 
         queue->self = self;
         erase_orphaned_records(queue);
         free_removed_destinations(queue);
-        alert_queue_retry_now(queue, NULL);
+        alert_queue_retry_now(queue, nullptr);
 }
 
 void alert_queue_set_retry_delay(struct alert_queue *queue, span first)

@@ -45,9 +45,9 @@ struct alert_queue_hooks {
 /* Creates the alert queue. `alerts` and `hooks->user` must outlive the queue, and `config` must stay valid
  * until alert_queue_reload() replaces it. `self` is this node's index in `config`, and `program` is the
  * absolute path of haven-alert. Returns 0 or a negative errno. */
-[[nodiscard]] int alert_queue_new(uv_loop_t *loop, const struct config *config, int self, struct alert_state *alerts,
-                    const char *program, const struct alert_queue_hooks *hooks,
-                    struct alert_queue **ret_queue);
+[[nodiscard]] int alert_queue_new(uv_loop_t *loop, const struct config *config, int self,
+                                  struct alert_state *alerts, const char *program,
+                                  const struct alert_queue_hooks *hooks, struct alert_queue **ret_queue);
 /* Frees the queue and aborts the deliveries in progress. Their notifications stay in the replicated alert
  * state, so they are delivered later by a newly created queue or by another node. The event loop must run
  * once more to close the timers. */

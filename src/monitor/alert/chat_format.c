@@ -56,7 +56,7 @@ static void write_notification(FILE *to, enum webhook_style style, const struct 
 static json_t *build_markdown_message(enum webhook_style style, const char *subject, const char *body)
 {
         json_t *message = json_object();
-        char *text = NULL;
+        char *text = nullptr;
 
         if (style == WEBHOOK_DISCORD) {
                 json_t *block = json_object();
@@ -84,7 +84,7 @@ static json_t *build_teams_card(const char *subject, char *body)
         json_array_append_new(lines, json_pack("{s:s,s:[{s:s,s:o,s:s}]}", "type", "RichTextBlock", "inlines",
                                                "type", "TextRun", "text", json_string_sanitized(subject),
                                                "weight", "Bolder"));
-        for (char *rest = body, *line; (line = strsep(&rest, "\n")) != NULL;)
+        for (char *rest = body, *line; (line = strsep(&rest, "\n")) != nullptr;)
                 if (line[0] != '\0')
                         json_array_append_new(lines,
                                               json_pack("{s:s,s:s,s:[{s:s,s:o}]}", "type", "RichTextBlock",
@@ -103,7 +103,7 @@ static json_t *build_teams_card(const char *subject, char *body)
 json_t *chat_build_payload(enum webhook_style style, const char *subject, const struct notification *n,
                            size_t count)
 {
-        char *head = NULL, *body = NULL;
+        char *head = nullptr, *body = nullptr;
         size_t size;
         FILE *to = memory_stream_open(&head, &size);
 

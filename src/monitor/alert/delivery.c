@@ -91,10 +91,10 @@ static void add_argument(struct child_invocation *c, const char *text)
 static int prepare_exec_alert(const struct delivery_setup *s, struct child_invocation *c)
 {
         const struct notification *n = s->notifications;
-        char number[16], when[NOTIFICATION_TIME_SIZE], *text = NULL;
+        char number[16], when[NOTIFICATION_TIME_SIZE], *text = nullptr;
         size_t size;
 
-        for (char **word = s->alert->argv; *word != NULL; word++)
+        for (char **word = s->alert->argv; *word != nullptr; word++)
                 add_argument(c, *word);
         snprintf(number, sizeof(number), "%u", s->dropped);
         add_env_variable(c, "HAVEN_ALERT", config_alert_event_name(n->event));
@@ -107,7 +107,7 @@ static int prepare_exec_alert(const struct delivery_setup *s, struct child_invoc
         add_env_variable(c, "HAVEN_ID", s->id);
         add_env_variable(c, "HAVEN_DROPPED", number);
         FILE *to = open_memstream(&text, &size);
-        if (to == NULL)
+        if (to == nullptr)
                 return -ENOMEM;
         for (size_t i = 0; i < c->variable_count; i++)
                 fprintf(to, "%s\n", c->environment[i]);
@@ -123,12 +123,12 @@ static char *format_mon_hosts(const struct config *config, const struct notifica
                               const struct notification_subject *parts)
 {
         int w = config_find_watch(config, parts->watch);
-        char *text = NULL;
+        char *text = nullptr;
         size_t size;
         FILE *to = open_memstream(&text, &size);
 
-        if (to == NULL)
-                return NULL;
+        if (to == nullptr)
+                return nullptr;
         for (size_t i = 0; w >= 0 && i < config->watch[w].host_count; i++)
                 fprintf(to, "%s%s", i > 0 ? " " : "", config->watch[w].host[i]);
         if (w < 0)
@@ -151,21 +151,21 @@ static int prepare_mon_alert(const struct delivery_setup *s, struct child_invoca
         char text[NOTIFICATION_TEXT_SIZE + 160];
         notification_split_subject(n, &parts);
         c->hosts = format_mon_hosts(s->config, n, &parts);
-        if (c->hosts == NULL)
+        if (c->hosts == nullptr)
                 return -ENOMEM;
         text_copy(c->group, sizeof(c->group), parts.watch[0] ? parts.watch : "haven");
         text_copy(c->service, sizeof(c->service), parts.service[0] ? parts.service : n->kind);
         snprintf(c->when, sizeof(c->when), "%lld", (long long)(n->wall_us / 1000000));
         add_argument(c, s->alert->argv[0]);
         for (const char *const *word = (const char *const[]){"-s", c->service, "-g", c->group, "-h", c->hosts,
-                                                             "-t", c->when, NULL};
-             *word != NULL; word++)
+                                                             "-t", c->when, nullptr};
+             *word != nullptr; word++)
                 add_argument(c, *word);
         if (up)
                 add_argument(c, "-u");
         if (n->event == ALERT_ACKNOWLEDGED)
                 add_argument(c, "-a");
-        for (char **word = s->alert->argv + 1; *word != NULL; word++)
+        for (char **word = s->alert->argv + 1; *word != nullptr; word++)
                 add_argument(c, *word);
         add_env_variable(c, "MON_ALERTTYPE", up ? "up" : n->event == ALERT_ACKNOWLEDGED ? "ack" : "failure");
         add_env_variable(c, "MON_GROUP", c->group);
@@ -191,7 +191,7 @@ static json_t *strings_to_json(char *const *list)
 {
         json_t *array = json_array();
 
-        for (; list != NULL && *list != NULL; list++)
+        for (; list != nullptr && *list != nullptr; list++)
                 json_array_append_new(array, json_string_sanitized(*list));
         return array;
 }
@@ -217,7 +217,7 @@ static json_t *build_settings_json(const struct delivery_setup *s, const char *o
 {
         const struct config_alert *a = s->alert;
         json_t *message = json_object();
-        char *const one[] = {(char *)only, NULL};
+        char *const one[] = {(char *)only, nullptr};
 
         alert_json_set(message, "kind", config_alert_type_name(a->type));
         json_object_set_new(message, "to", strings_to_json(only[0] != '\0' ? one : a->to));
@@ -255,7 +255,7 @@ static char *expand_template(const struct delivery_setup *s, const char *summary
         static const char *const severities[] = {"warning", "error", "critical"};
         const struct notification *n = s->notifications;
         bool ends = n->event & (ALERT_UP | ALERT_RESOLVED | ALERT_MOVED);
-        char when[NOTIFICATION_TIME_SIZE], incident[NAME_SIZE + 24], *text = NULL;
+        char when[NOTIFICATION_TIME_SIZE], incident[NAME_SIZE + 24], *text = nullptr;
         size_t size;
         FILE *to = memory_stream_open(&text, &size);
 
@@ -294,7 +294,7 @@ static json_t *build_message_json(const struct delivery_setup *s)
         alert_json_set(message, "id", s->id);
         alert_json_set(message, "subject", subject);
         alert_json_set(message, "body", body);
-        auto_free char *request = a->body ? expand_template(s, subject) : NULL;
+        auto_free char *request = a->body ? expand_template(s, subject) : nullptr;
         if (request)
                 alert_json_set(message, "request", request);
         json_object_set_new(
@@ -312,7 +312,7 @@ static int prepare_helper_invocation(const struct delivery_setup *s, struct chil
         auto_free char *text = json_dumps(message, JSON_COMPACT);
         int fd[2];
 
-        if (text == NULL)
+        if (text == nullptr)
                 return -ENOMEM;
         add_argument(c, s->program);
         c->input = memory_file_create("alert", text, strlen(text));
@@ -370,8 +370,8 @@ static const char *read_helper_output(struct delivery *d, char text[static HELPE
         ssize_t n = d->output == -1 ? 0 : read(d->output, text, HELPER_OUTPUT_MAX - 1);
 
         text[n > 0 ? n : 0] = '\0';
-        char *end = strchr(text, '\n'), *left = end != NULL ? end + 1 : text + strlen(text);
-        if (end != NULL)
+        char *end = strchr(text, '\n'), *left = end != nullptr ? end + 1 : text + strlen(text);
+        if (end != nullptr)
                 *end = '\0';
         if (strlen(redact_secrets(text)) >= DELIVERY_REASON_SIZE) {
                 text[DELIVERY_REASON_SIZE - 1] = '\0';
@@ -425,7 +425,7 @@ span delivery_parse_retry_after(const char *details)
 {
         static const char prefix[] = "retry-after ";
         long long seconds =
-                text_starts_with(details, prefix) ? strtoll(details + strlen(prefix), NULL, 10) : 0;
+                text_starts_with(details, prefix) ? strtoll(details + strlen(prefix), nullptr, 10) : 0;
 
         return span_s(MAX(0, MIN(seconds, INT32_MAX)));
 }
@@ -468,9 +468,9 @@ int delivery_start(const struct delivery_setup *s, struct delivery **ret_deliver
         int r = -ENOMEM;
 
         assert(s->count <= delivery_max_batch_size(s->alert));
-        if (c != NULL && d != NULL)
+        if (c != nullptr && d != nullptr)
                 d->timer = loop_timer_new(s->loop, on_timeout, d);
-        if (d == NULL || d->timer == NULL || c == NULL) {
+        if (d == nullptr || d->timer == nullptr || c == nullptr) {
                 free(c);
                 free(d);
                 return r;

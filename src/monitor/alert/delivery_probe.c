@@ -46,7 +46,7 @@ struct alert_probes *alert_probes_new(uv_loop_t *loop, const char *program, aler
 
         if (!probes || !(probes->program = strdup(program))) {
                 free(probes);
-                return NULL;
+                return nullptr;
         }
         probes->loop = loop;
         probes->on_recovered = on_recovered;
@@ -77,7 +77,7 @@ static void on_probe_done(void *user, enum delivery_result end, const char *why,
         instant now = instant_now();
         bool had_failed = p->check.failures > 0;
 
-        p->running = NULL;
+        p->running = nullptr;
         p->check.retry_interval =
                 end == DELIVERY_REJECTED && p->check.failures > 1
                         ? span_min(span_multiply(p->check.retry_interval, 2), LOGIN_RETRY_INTERVAL_MAX)

@@ -154,8 +154,7 @@ static void write_recipients(FILE *to, const json_t *addresses)
         const json_t *address;
         size_t i;
 
-        json_array_foreach(addresses, i, address)
-        {
+        json_array_foreach (addresses, i, address) {
                 fputs(i == 0 ? "To: " : ",\r\n ", to);
                 write_address(to, json_string_value(address));
         }
@@ -176,9 +175,9 @@ static void write_body(FILE *to, const char *body)
 /* Returns the complete mail and stores its length in `ret_size`. The caller frees the result. */
 static char *mail_format_message(const struct mail *m, size_t *ret_size)
 {
-        char *mail = NULL, text[512];
+        char *mail = nullptr, text[512];
         FILE *to = memory_stream_open(&mail, ret_size);
-        time_t now = time(NULL);
+        time_t now = time(nullptr);
         struct tm tm;
 
         strftime(text, sizeof(text), "%a, %d %b %Y %H:%M:%S +0000", gmtime_r(&now, &tm));
@@ -314,7 +313,7 @@ static int on_curl_debug(CURL *curl, curl_infotype type, char *bytes, size_t n, 
 static void get_local_fqdn(const struct alert_message *m, char name[static 256])
 {
         const struct addrinfo hints = {.ai_flags = AI_CANONNAME, .ai_socktype = SOCK_STREAM};
-        struct addrinfo *found = NULL;
+        struct addrinfo *found = nullptr;
 
         text_copy(name, 256, alert_get_string(m, "hostname"));
         if (name[0] != '\0')
@@ -323,7 +322,7 @@ static void get_local_fqdn(const struct alert_message *m, char name[static 256])
                 strcpy(name, "localhost");
         name[255] = '\0';
         setenv("RES_OPTIONS", "timeout:2 attempts:1", 1);
-        if (!strchr(name, '.') && getaddrinfo(name, NULL, &hints, &found) == 0 && found->ai_canonname &&
+        if (!strchr(name, '.') && getaddrinfo(name, nullptr, &hints, &found) == 0 && found->ai_canonname &&
             strchr(found->ai_canonname, '.') && !text_starts_with(found->ai_canonname, "localhost"))
                 text_copy(name, 256, found->ai_canonname);
         if (found)
@@ -523,7 +522,7 @@ static int mail_probe_envelope(const struct alert_message *m, const char *from)
 int mail_send(struct alert_message *m)
 {
         struct smtp_transfer t = {.to = json_object_get(m->json, "to")};
-        struct curl_slist *to = NULL;
+        struct curl_slist *to = nullptr;
         char url[600], host[256], from[ENVELOPE_ADDRESS_SIZE], sender[ENVELOPE_ADDRESS_SIZE],
                 rcpt[ENVELOPE_ADDRESS_SIZE];
         size_t i;
@@ -541,10 +540,9 @@ int mail_send(struct alert_message *m)
                                   .body = alert_get_string(m, "body"),
                                   .id = alert_get_string(m, "id"),
                                   .cluster = alert_get_string(m, "cluster")};
-        char *text = m->probe ? NULL : mail_format_message(&mail, &t.size);
+        char *text = m->probe ? nullptr : mail_format_message(&mail, &t.size);
         t.mail = text;
-        json_array_foreach(t.to, i, address)
-        {
+        json_array_foreach (t.to, i, address) {
                 to = curl_slist_append(to, mail_format_envelope_address(json_string_value(address), rcpt));
         }
         curl_easy_setopt(m->curl, CURLOPT_URL, url);

@@ -88,10 +88,10 @@ const char *notification_format_time(int64_t wall_us, char text[static NOTIFICAT
 
 void notification_split_subject(const struct notification *n, struct notification_subject *ret_parts)
 {
-        const char *colon = strchr(n->subject, ':'), *at = colon ? strchr(colon, '@') : NULL;
+        const char *colon = strchr(n->subject, ':'), *at = colon ? strchr(colon, '@') : nullptr;
 
         memset(ret_parts, 0, sizeof(*ret_parts));
-        if (at == NULL)
+        if (at == nullptr)
                 return;
         snprintf(ret_parts->watch, sizeof(ret_parts->watch), "%.*s", (int)(colon - n->subject), n->subject);
         snprintf(ret_parts->service, sizeof(ret_parts->service), "%.*s", (int)(at - colon - 1), colon + 1);
@@ -183,7 +183,7 @@ static void write_counts(FILE *to, const struct notification *n, size_t count)
 char *notification_format_subject(const char *cluster, const struct notification *n, size_t count,
                                   const char *impact)
 {
-        char *text = NULL;
+        char *text = nullptr;
         size_t size;
         FILE *to = memory_stream_open(&text, &size);
 
@@ -201,7 +201,7 @@ char *notification_format_subject(const char *cluster, const struct notification
 
 char *notification_format_body(const char *cluster, const struct notification *n, size_t count)
 {
-        char *text = NULL, when[NOTIFICATION_TIME_SIZE];
+        char *text = nullptr, when[NOTIFICATION_TIME_SIZE];
         size_t size;
         FILE *to = memory_stream_open(&text, &size);
 

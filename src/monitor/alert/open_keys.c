@@ -21,7 +21,7 @@ static struct open_key *find_key(const struct alert_queue *queue, const struct n
                 if (k->failure.incident == n->incident && strcmp(k->failure.alert, n->alert) == 0)
                         return k;
         }
-        return NULL;
+        return nullptr;
 }
 
 void open_keys_note_attempt(struct alert_queue *queue, const struct config_alert *a,
@@ -36,7 +36,7 @@ void open_keys_note_attempt(struct alert_queue *queue, const struct config_alert
 
 void open_keys_note_delivery(struct alert_queue *queue, const struct notification *n)
 {
-        struct open_key *k = n->event & (ALERT_UP | ALERT_RESOLVED) ? find_key(queue, n) : NULL;
+        struct open_key *k = n->event & (ALERT_UP | ALERT_RESOLVED) ? find_key(queue, n) : nullptr;
 
         if (k)
                 *k = queue->open_keys[--queue->open_key_count];
@@ -70,7 +70,7 @@ static void queue_end(struct alert_queue *queue, int alert, const struct notific
         text_copy(n.kind, sizeof(n.kind), "problem");
         text_format(n.summary, sizeof(n.summary), "no longer current: %s", failure->summary);
         text_format(n.text, sizeof(n.text), "no longer current: %s", failure->text);
-        alert_queue_put(queue, alert, n, NULL);
+        alert_queue_put(queue, alert, n, nullptr);
 }
 
 void alert_queue_resolve_abandoned_keys(struct alert_queue *queue)

@@ -34,7 +34,7 @@ static void summarize_queue(const struct alert_queue *queue, struct queue_summar
                 if (q->oldest_wall_us == 0 || n.wall_us < q->oldest_wall_us)
                         q->oldest_wall_us = n.wall_us;
                 const struct config_alert *a = alert_queue_find_alert(queue, n.alert);
-                if (a == NULL)
+                if (a == nullptr)
                         continue;
                 ptrdiff_t i = a - queue->config->alert;
                 q->is_pending[i] = true;
@@ -99,7 +99,7 @@ void alert_queue_get_status(const struct alert_queue *queue, struct alert_queue_
 
         summarize_queue(queue, &q);
         *ret_status = (struct alert_queue_status){.waiting = q.count, .oldest_wall_us = q.oldest_wall_us};
-        for (const struct alert_destination *dest = queue->destinations; dest != NULL; dest = dest->next) {
+        for (const struct alert_destination *dest = queue->destinations; dest != nullptr; dest = dest->next) {
                 ret_status->dropped += count_recently_dropped(dest, instant_now());
                 if (is_delivery_failing(dest))
                         append_status_error(ret_status, dest->name, dest->last_error);
@@ -139,7 +139,7 @@ void alert_queue_report_problems(const struct alert_queue *queue, const struct p
         struct problem_sink about = *to;
 
         about.object = object;
-        for (const struct alert_destination *dest = queue->destinations; dest != NULL; dest = dest->next) {
+        for (const struct alert_destination *dest = queue->destinations; dest != nullptr; dest = dest->next) {
                 text_format(object, sizeof(object), "alert %s", dest->name);
                 if (queue->role != ALERT_QUEUE_STANDBY && is_delivery_failing(dest))
                         problem_raise(&about, &problem_alert_undelivered,

@@ -43,17 +43,17 @@ void *check_map_find(const struct check_map *map, uint32_t id)
         const struct check_map_bucket *bucket;
         size_t i;
 
-        if (map->bucket == NULL)
-                return NULL;
+        if (map->bucket == nullptr)
+                return nullptr;
         bucket = &map->bucket[id >> BUCKET_SHIFT];
         i = bucket_lower_bound(bucket, id);
-        return i < bucket->count && bucket->entry[i].id == id ? bucket->entry[i].object : NULL;
+        return i < bucket->count && bucket->entry[i].id == id ? bucket->entry[i].object : nullptr;
 }
 
 void *check_map_next(const struct check_map *map, uint32_t *id)
 {
-        if (map->bucket == NULL)
-                return NULL;
+        if (map->bucket == nullptr)
+                return nullptr;
         for (size_t n = *id >> BUCKET_SHIFT; n < CHECK_MAP_BUCKETS; n++) {
                 const struct check_map_bucket *bucket = &map->bucket[n];
                 size_t i = bucket_lower_bound(bucket, *id);
@@ -63,7 +63,7 @@ void *check_map_next(const struct check_map *map, uint32_t *id)
                 *id = bucket->entry[i].id;
                 return bucket->entry[i].object;
         }
-        return NULL;
+        return nullptr;
 }
 
 int check_map_put(struct check_map *map, uint32_t id, void *object)
@@ -74,9 +74,9 @@ int check_map_put(struct check_map *map, uint32_t id, void *object)
         assert(id != UINT32_MAX);
         if (map->count == CHECK_MAP_ENTRIES_MAX)
                 return -ENOSPC;
-        if (map->bucket == NULL)
+        if (map->bucket == nullptr)
                 map->bucket = calloc(CHECK_MAP_BUCKETS, sizeof(*map->bucket));
-        if (map->bucket == NULL)
+        if (map->bucket == nullptr)
                 return -ENOMEM;
         bucket = &map->bucket[id >> BUCKET_SHIFT];
         if (!ARRAY_RESERVE(bucket->entry, bucket->capacity, bucket->count + 1))
@@ -96,12 +96,12 @@ void *check_map_remove(struct check_map *map, uint32_t id)
         void *object;
         size_t i;
 
-        if (map->bucket == NULL)
-                return NULL;
+        if (map->bucket == nullptr)
+                return nullptr;
         bucket = &map->bucket[id >> BUCKET_SHIFT];
         i = bucket_lower_bound(bucket, id);
         if (i == bucket->count || bucket->entry[i].id != id)
-                return NULL;
+                return nullptr;
         object = bucket->entry[i].object;
         bucket->count--;
         map->count--;
@@ -111,7 +111,7 @@ void *check_map_remove(struct check_map *map, uint32_t id)
 
 void check_map_free(struct check_map *map)
 {
-        for (size_t n = 0; map->bucket != NULL && n < CHECK_MAP_BUCKETS; n++)
+        for (size_t n = 0; map->bucket != nullptr && n < CHECK_MAP_BUCKETS; n++)
                 free(map->bucket[n].entry);
         free(map->bucket);
         *map = (struct check_map){0};

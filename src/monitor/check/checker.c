@@ -66,12 +66,12 @@ static int read_boot_id(char id[static BOOT_ID_SIZE])
 
 static struct checker *get_main_checker(struct checker *c)
 {
-        return c->parent != NULL ? c->parent : c;
+        return c->parent != nullptr ? c->parent : c;
 }
 
 static int write_state_file(const struct checker *c, const char *path)
 {
-        size_t count = c->checks.count + (c->user_checker != NULL ? c->user_checker->checks.count : 0);
+        size_t count = c->checks.count + (c->user_checker != nullptr ? c->user_checker->checks.count : 0);
         size_t size = HEADER_SIZE + count * ENTRY_SIZE;
         char boot[BOOT_ID_SIZE];
         struct checker_entry *entry;
@@ -82,15 +82,15 @@ static int write_state_file(const struct checker *c, const char *path)
         if (r != 0)
                 return r;
         bytes = malloc(size);
-        if (bytes == NULL)
+        if (bytes == nullptr)
                 return -ENOMEM;
         writer_init(&to, bytes, size);
         writer_put_u32(&to, STATE_FILE_MAGIC);
         writer_put_bytes(&to, boot, BOOT_ID_LENGTH);
         writer_put_u64(&to, (uint64_t)instant_now().us);
         writer_put_u32(&to, (uint32_t)count);
-        for (const struct checker *each = c; each != NULL; each = each->user_checker)
-                for (uint32_t id = 0; (entry = check_map_next(&each->checks, &id)) != NULL; id++) {
+        for (const struct checker *each = c; each != nullptr; each = each->user_checker)
+                for (uint32_t id = 0; (entry = check_map_next(&each->checks, &id)) != nullptr; id++) {
                         writer_put_u32(&to, entry->id);
                         writer_put_u64(&to, checker_hash_check_definition(entry));
                         check_health_encode(&to, &entry->health);
@@ -158,7 +158,7 @@ static void checker_schedule_save(struct checker *c)
 
 static void checker_free_saved_states(struct checker *c)
 {
-        for (uint32_t id = 0; check_map_next(&c->saved, &id) != NULL;)
+        for (uint32_t id = 0; check_map_next(&c->saved, &id) != nullptr;)
                 free(check_map_remove(&c->saved, id));
         check_map_free(&c->saved);
 }
@@ -171,7 +171,7 @@ static struct check_health checker_take_saved_state(struct checker *c, const str
         instant now = instant_now();
         struct check_health health = check_health_new(now);
 
-        if (saved != NULL && saved->identity == checker_hash_check_definition(entry) &&
+        if (saved != nullptr && saved->identity == checker_hash_check_definition(entry) &&
             instant_before(now, instant_add(get_main_checker(c)->saved_at,
                                             span_max(saved_state_lifetime, interval))))
                 health = saved->health;
@@ -183,7 +183,7 @@ void checker_discard_stale_state(struct checker *c, uint32_t id, bool fails)
 {
         const struct saved_check_state *saved = check_map_find(&c->saved, id);
 
-        if (saved != NULL && (saved->health.state == CHECK_STATE_DOWN) != fails)
+        if (saved != nullptr && (saved->health.state == CHECK_STATE_DOWN) != fails)
                 free(check_map_remove(&c->saved, id));
 }
 
@@ -193,12 +193,12 @@ static int decode_saved_state(struct checker *c, struct reader *from)
         uint32_t id;
         int r = -EBADMSG;
 
-        if (saved == NULL)
+        if (saved == nullptr)
                 return -ENOMEM;
         id = reader_get_u32(from);
         saved->identity = reader_get_u64(from);
         check_health_decode(from, &saved->health);
-        if (!from->failed && id != UINT32_MAX && check_map_find(&c->saved, id) == NULL &&
+        if (!from->failed && id != UINT32_MAX && check_map_find(&c->saved, id) == nullptr &&
             instant_reached(instant_now(), saved->health.since))
                 r = check_map_put(&c->saved, id, saved);
         if (r != 0)
@@ -232,7 +232,7 @@ static int decode_state_file(struct checker *c, struct reader *from)
 int checker_load_states(struct checker *c, const char *path)
 {
         size_t size = HEADER_SIZE + CHECK_MAP_ENTRIES_MAX * ENTRY_SIZE + 1;
-        auto_free char *bytes = NULL;
+        auto_free char *bytes = nullptr;
         struct reader from;
 
         checker_free_saved_states(c);
@@ -252,7 +252,7 @@ int checker_load_states(struct checker *c, const char *path)
 
 static void free_last_trap(struct probe_outcome *past)
 {
-        if (past != NULL)
+        if (past != nullptr)
                 free((char *)past->message);
         free(past);
 }
@@ -263,18 +263,18 @@ static void set_last_trap(struct checker_entry *entry, instant received_at, int 
 {
         struct probe_outcome *past = calloc(1, sizeof(*past));
 
-        if (past == NULL)
+        if (past == nullptr)
                 return;
         past->trap_at = received_at;
         past->detail = detail;
-        past->message = message == NULL ? NULL : strdup(message);
+        past->message = message == nullptr ? nullptr : strdup(message);
         free_last_trap(entry->last_trap);
         entry->last_trap = past;
 }
 
 static void free_check_entry(struct checker_entry *entry)
 {
-        if (entry == NULL)
+        if (entry == nullptr)
                 return;
         free((char *)entry->outcome.message);
         free_last_trap(entry->last_trap);
@@ -287,7 +287,7 @@ static void set_outcome(struct checker_entry *entry, const struct probe_outcome 
 {
         free((char *)entry->outcome.message);
         entry->outcome = *o;
-        entry->outcome.message = message == NULL || message[0] == '\0' ? NULL : strdup(message);
+        entry->outcome.message = message == nullptr || message[0] == '\0' ? nullptr : strdup(message);
 }
 
 static void fill_result(const struct checker_entry *entry, bool changed, struct check_result *ret_result,
@@ -326,7 +326,7 @@ static void discard_unsent_stop_packets(struct checker *c)
 {
         struct checker_entry *entry;
 
-        for (uint32_t id = 0; (entry = check_map_next(&c->stopping, &id)) != NULL;)
+        for (uint32_t id = 0; (entry = check_map_next(&c->stopping, &id)) != nullptr;)
                 free_check_entry(check_map_remove(&c->stopping, id));
 }
 
@@ -338,7 +338,7 @@ static void mark_all_checks_unknown(struct checker *c, int error)
         instant now = instant_now();
         struct checker_entry *entry;
 
-        for (uint32_t id = 0; (entry = check_map_next(&c->checks, &id)) != NULL; id++) {
+        for (uint32_t id = 0; (entry = check_map_next(&c->checks, &id)) != nullptr; id++) {
                 bool changed = entry->health.state != CHECK_STATE_UNKNOWN;
                 bool reported = entry->outcome.reason == REASON_NO_CHECKER &&
                                 entry->outcome.detail == error &&
@@ -347,7 +347,7 @@ static void mark_all_checks_unknown(struct checker *c, int error)
                 entry->health = changed ? check_health_new(now) : check_health_new(entry->health.since);
                 entry->health.inconclusive_count = at_max_backoff ? CHECK_HISTORY_MAX : 0;
                 set_outcome(entry, &(struct probe_outcome){.reason = REASON_NO_CHECKER, .detail = error},
-                            NULL);
+                            nullptr);
                 entry->start_sent = entry->needs_stop = false;
                 if (changed || !reported)
                         deliver_result(c, entry, changed);
@@ -399,8 +399,8 @@ static void kill_checker_process(struct checker *c, const char *why)
 
 static void start_checker_process(struct checker *c)
 {
-        char *argv[] = {c->program, c->parent != NULL ? CHECKER_AS_USERS_OPTION : NULL, NULL};
-        char *environment[] = {CHILD_PATH_VARIABLE, NULL};
+        char *argv[] = {c->program, c->parent != nullptr ? CHECKER_AS_USERS_OPTION : nullptr, nullptr};
+        char *environment[] = {CHILD_PATH_VARIABLE, nullptr};
         struct child_setup setup = {.argv = argv, .environment = environment, .stdin_fd = -1};
         int r = supervised_start(&c->helper, &setup);
 
@@ -439,14 +439,14 @@ static bool send_pending_packets(struct checker *c)
 {
         struct checker_entry *entry;
 
-        for (uint32_t id = 0; (entry = check_map_next(&c->stopping, &id)) != NULL;) {
+        for (uint32_t id = 0; (entry = check_map_next(&c->stopping, &id)) != nullptr;) {
                 struct checker_packet p = {.type = PACKET_STOP, .id = id};
 
                 if (!send_packet(c, &p))
                         return false;
                 free_check_entry(check_map_remove(&c->stopping, id));
         }
-        for (; (entry = check_map_next(&c->checks, &c->first_unsent_id)) != NULL; c->first_unsent_id++) {
+        for (; (entry = check_map_next(&c->checks, &c->first_unsent_id)) != nullptr; c->first_unsent_id++) {
                 struct checker_packet p = {.type = PACKET_START,
                                            .id = entry->id,
                                            .generation = entry->generation,
@@ -457,9 +457,9 @@ static bool send_pending_packets(struct checker *c)
 
                 if (entry->start_sent)
                         continue;
-                if (entry->last_trap != NULL)
+                if (entry->last_trap != nullptr)
                         p.outcome = *entry->last_trap;
-                if (entry->last_trap != NULL && entry->last_trap->message != NULL)
+                if (entry->last_trap != nullptr && entry->last_trap->message != nullptr)
                         text_copy(p.message, sizeof(p.message), entry->last_trap->message);
                 p.outcome.failures = entry->outcome.failures;
                 p.outcome.condition = entry->outcome.condition;
@@ -515,7 +515,7 @@ static void handle_report(struct checker *c, const struct checker_packet *p)
         struct checker_entry *entry = check_map_find(&c->checks, p->id);
         bool changed;
 
-        if (entry == NULL || entry->generation != p->generation)
+        if (entry == nullptr || entry->generation != p->generation)
                 /* The report is outdated: the check was stopped or redefined after the probe began. */
                 return;
         changed = entry->health.state != p->health.state;
@@ -535,7 +535,7 @@ static void handle_unchanged_report(struct checker *c, const struct unchanged_re
 {
         struct checker_entry *entry = check_map_find(&c->checks, report->id);
 
-        if (entry == NULL || entry->generation != report->generation ||
+        if (entry == nullptr || entry->generation != report->generation ||
             instant_before(report->probed_at, entry->probed_at))
                 return;
         entry->probed_at = report->probed_at;
@@ -598,10 +598,10 @@ int checker_new(uv_loop_t *loop, const char *program, check_result_fn *on_result
                                                 .on_restart = on_restart,
                                                 .user = c};
 
-        if (c == NULL)
+        if (c == nullptr)
                 return -ENOMEM;
         c->timer = loop_timer_new(loop, on_timer, c);
-        if (c->timer == NULL || !text_copy(c->program, sizeof(c->program), program) ||
+        if (c->timer == nullptr || !text_copy(c->program, sizeof(c->program), program) ||
             supervised_init(&c->helper, &helper) != 0) {
                 loop_timer_free(c->timer);
                 free(c);
@@ -622,12 +622,12 @@ void checker_free(struct checker *c)
 {
         struct checker_entry *entry;
 
-        if (c == NULL)
+        if (c == nullptr)
                 return;
         if (uv_is_active((uv_handle_t *)&c->autosave_timer))
                 checker_save_states(c, c->autosave_path);
         checker_free(c->user_checker);
-        for (uint32_t id = 0; (entry = check_map_next(&c->checks, &id)) != NULL;)
+        for (uint32_t id = 0; (entry = check_map_next(&c->checks, &id)) != nullptr;)
                 free_check_entry(check_map_remove(&c->checks, id));
         supervised_stop(&c->helper, 0);
         start_or_stop_checker_process(c);
@@ -666,12 +666,12 @@ static int new_check_entry(uint32_t id, const struct config_check *check, struct
             check->fall > CHECK_HISTORY_MAX)
                 return -EINVAL;
         entry = calloc(1, sizeof(*entry));
-        if (entry == NULL)
+        if (entry == nullptr)
                 return -ENOMEM;
         entry->id = id;
         entry->check = malloc((size_t)n);
         entry->target = strdup(config_check_format_target(check, target));
-        if (entry->check == NULL || entry->target == NULL) {
+        if (entry->check == nullptr || entry->target == nullptr) {
                 free_check_entry(entry);
                 return -ENOMEM;
         }
@@ -695,10 +695,10 @@ static int replace_check_entry(struct checker *c, struct checker_entry *entry, s
          * check anyway. */
         struct checker_entry *stopping = check_map_remove(&c->stopping, entry->id);
 
-        entry->needs_stop = stopping != NULL || (old != NULL && old->needs_stop);
-        entry->failures_to_report = old != NULL ? old->failures_to_report : 0;
+        entry->needs_stop = stopping != nullptr || (old != nullptr && old->needs_stop);
+        entry->failures_to_report = old != nullptr ? old->failures_to_report : 0;
         free_check_entry(stopping);
-        if (old == NULL) {
+        if (old == nullptr) {
                 entry->health = checker_take_saved_state(c, entry, interval);
         } else if (is_same_except_timing(old, entry)) {
                 entry->health = old->health;
@@ -706,8 +706,8 @@ static int replace_check_entry(struct checker *c, struct checker_entry *entry, s
                 entry->probed_at = old->probed_at;
                 entry->failing_since = old->failing_since;
                 entry->last_trap = old->last_trap;
-                old->outcome.message = NULL;
-                old->last_trap = NULL;
+                old->outcome.message = nullptr;
+                old->last_trap = nullptr;
         } else {
                 entry->health = check_health_new(instant_now());
         }
@@ -728,13 +728,13 @@ static void queue_start_packet(struct checker *c, struct checker_entry *entry)
 
 static int start_check(struct checker *c, uint32_t id, const struct config_check *check)
 {
-        struct checker_entry *entry = NULL;
+        struct checker_entry *entry = nullptr;
         const struct checker_entry *old = check_map_find(&c->checks, id);
         int r = new_check_entry(id, check, &entry);
 
         if (r != 0)
                 return r;
-        if (old != NULL && is_same_except_timing(old, entry) && has_same_timing(old, entry)) {
+        if (old != nullptr && is_same_except_timing(old, entry) && has_same_timing(old, entry)) {
                 free_check_entry(entry);
                 return 0;
         }
@@ -749,9 +749,9 @@ static int start_check(struct checker *c, uint32_t id, const struct config_check
 
 static void stop_check(struct checker *c, uint32_t id)
 {
-        struct checker_entry *entry = c == NULL ? NULL : check_map_remove(&c->checks, id);
+        struct checker_entry *entry = c == nullptr ? nullptr : check_map_remove(&c->checks, id);
 
-        if (entry == NULL)
+        if (entry == nullptr)
                 return;
         /* Rewrite the file of saved states without this check. Its state would be wrong later, because
          * another node may run the check in the meantime. */
@@ -767,7 +767,7 @@ int checker_start_check(struct checker *c, uint32_t id, const struct config_chec
 {
         bool as_user = checker_needs_user_switch(check);
 
-        if (as_user && c->user_checker == NULL) {
+        if (as_user && c->user_checker == nullptr) {
                 int r = checker_new(c->loop, c->program, c->on_result, c->user, &c->user_checker);
                 if (r != 0)
                         return r;
@@ -784,8 +784,8 @@ void checker_restore_trap(struct checker *c, uint32_t id, instant received_at, i
 {
         struct checker_entry *entry = check_map_find(&c->checks, id);
 
-        if (entry != NULL && !entry->start_sent &&
-            (entry->last_trap == NULL || instant_before(entry->last_trap->trap_at, received_at)))
+        if (entry != nullptr && !entry->start_sent &&
+            (entry->last_trap == nullptr || instant_before(entry->last_trap->trap_at, received_at)))
                 set_last_trap(entry, received_at, detail, message);
 }
 
@@ -793,9 +793,9 @@ void checker_report_each_failure(struct checker *c, uint32_t id, int failures)
 {
         struct checker_entry *entry = check_map_find(&c->checks, id);
 
-        if (entry == NULL && c->user_checker != NULL)
+        if (entry == nullptr && c->user_checker != nullptr)
                 checker_report_each_failure(c->user_checker, id, failures);
-        if (entry == NULL || entry->failures_to_report == failures)
+        if (entry == nullptr || entry->failures_to_report == failures)
                 return;
         entry->failures_to_report = failures;
         if (entry->start_sent)
@@ -813,8 +813,9 @@ bool checker_get_result(const struct checker *c, uint32_t id, struct check_resul
 {
         const struct checker_entry *entry = check_map_find(&c->checks, id);
 
-        if (entry == NULL)
-                return c->user_checker != NULL && checker_get_result(c->user_checker, id, ret_result, text);
+        if (entry == nullptr)
+                return c->user_checker != nullptr &&
+                       checker_get_result(c->user_checker, id, ret_result, text);
         fill_result(entry, false, ret_result, text);
         return true;
 }

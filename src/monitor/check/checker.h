@@ -50,7 +50,7 @@ typedef void check_result_fn(void *user, uint32_t id, const struct check_result 
 /* Creates a checker without starting haven-checker yet. `program` is the absolute path of haven-checker.
  * Returns 0 or a negative errno. */
 [[nodiscard]] int checker_new(uv_loop_t *loop, const char *program, check_result_fn *on_result, void *user,
-                struct checker **ret_checker);
+                              struct checker **ret_checker);
 /* Kills haven-checker and frees the checker. The event loop must run once more to close the handles. */
 void checker_free(struct checker *c);
 

@@ -78,16 +78,16 @@ static struct ping_socket **socket_for_family(struct pinger *p, int family)
 
 static void close_socket(struct ping_socket **endpoint)
 {
-        if (*endpoint == NULL)
+        if (*endpoint == nullptr)
                 return;
         uv_close((uv_handle_t *)&(*endpoint)->poll, loop_free_handle_data);
         close((*endpoint)->fd);
-        *endpoint = NULL;
+        *endpoint = nullptr;
 }
 
 static bool is_family_in_use(const struct pinger *p, int family)
 {
-        for (const struct ping_query *query = p->queries; query != NULL; query = query->next)
+        for (const struct ping_query *query = p->queries; query != nullptr; query = query->next)
                 for (size_t i = 0; i < query->count; i++)
                         if (query->target[i].family == family)
                                 return true;
@@ -108,7 +108,7 @@ static void remove_query(struct ping_query *query)
 
         LL_DELETE(p->queries, query);
         p->query_count--;
-        query->pinger = NULL;
+        query->pinger = nullptr;
         uv_close((uv_handle_t *)&query->timer, loop_free_handle_data);
         close_idle_sockets(p);
 }
@@ -135,14 +135,14 @@ static void send_echo_requests(struct ping_query *query)
                                             .id = query->id,
                                             .sequence = htons((uint16_t)n)};
 
-                if (endpoint == NULL)
+                if (endpoint == nullptr)
                         continue;
                 memcpy(echo.cookie, query->cookie, COOKIE_SIZE);
                 if (ip->family == AF_INET)
                         echo.checksum = icmp_checksum(&echo, sizeof(echo));
                 /* Ignore a send error, such as a missing route. The target then simply does not reply, and
                  * the next attempt may succeed. */
-                (void)vrf_send(endpoint->fd, vrf_for_destination(ip, &query->pinger->local_ip), NULL, ip,
+                (void)vrf_send(endpoint->fd, vrf_for_destination(ip, &query->pinger->local_ip), nullptr, ip,
                                &echo, sizeof(echo));
         }
 }
@@ -183,7 +183,7 @@ static int match_reply_to_target(const struct ping_query *query, const struct ec
 static void handle_echo_reply(struct pinger *p, const struct echo_message *echo, const struct ip *from,
                               bool raw)
 {
-        for (struct ping_query *query = p->queries; query != NULL; query = query->next) {
+        for (struct ping_query *query = p->queries; query != nullptr; query = query->next) {
                 int which = match_reply_to_target(query, echo, from, raw);
                 struct ping_result answer = {.replied = true, .target_index = which};
 
@@ -231,10 +231,10 @@ static int open_socket(struct pinger *p, int family)
         struct ping_socket *endpoint;
         int r;
 
-        if (*place != NULL)
+        if (*place != nullptr)
                 return 0;
         endpoint = calloc(1, sizeof(*endpoint));
-        if (endpoint == NULL)
+        if (endpoint == nullptr)
                 return -ENOMEM;
         endpoint->pinger = p;
         endpoint->family = family;
@@ -282,7 +282,7 @@ int pinger_start_query(struct pinger *p, const struct ip *targets, size_t n, spa
         if (p->query_count == PING_QUERIES_MAX)
                 return -EBUSY;
         query = calloc(1, sizeof(*query));
-        if (query == NULL)
+        if (query == nullptr)
                 return -ENOMEM;
         /* getrandom() fails only early in boot, before the kernel has enough entropy. Without a random
          * cookie, a reply could be forged, so no request is sent. */
@@ -316,7 +316,7 @@ int pinger_new(uv_loop_t *loop, struct pinger **ret_pinger)
 {
         struct pinger *p = calloc(1, sizeof(*p));
 
-        if (p == NULL)
+        if (p == nullptr)
                 return -ENOMEM;
         p->loop = loop;
         *ret_pinger = p;
@@ -325,9 +325,9 @@ int pinger_new(uv_loop_t *loop, struct pinger **ret_pinger)
 
 void pinger_free(struct pinger *p)
 {
-        if (p == NULL)
+        if (p == nullptr)
                 return;
-        while (p->queries != NULL)
+        while (p->queries != nullptr)
                 remove_query(p->queries);
         close_socket(&p->v4);
         close_socket(&p->v6);

@@ -43,4 +43,4 @@ void pinger_set_own_address(struct pinger *p, const struct ip *own);
  * Returns 0, -EINVAL for no or too many targets, -EBUSY if PING_QUERIES_MAX queries are pending, or another
  * negative errno such as -EPERM if no ICMP socket can be opened. On error, `on_answer` is not called. */
 [[nodiscard]] int pinger_start_query(struct pinger *p, const struct ip *targets, size_t n, span timeout,
-                       ping_result_fn *on_answer, void *user);
+                                     ping_result_fn *on_answer, void *user);

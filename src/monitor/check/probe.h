@@ -93,7 +93,7 @@ void probe_set_unix_error(struct probe_result *result, int error);
 /* Finds the implementation for a check, and loads its shared object from `object_dir` if necessary. Returns
  * 0, or logs the cause and returns a negative errno. */
 [[nodiscard]] int probe_find_ops(const struct config_check *check, const char *object_dir,
-                   const struct probe_ops **ret_ops);
+                                 const struct probe_ops **ret_ops);
 /* Like probe_find_ops(), but skips the built-in implementation of the check type and returns the one in the
  * shared object. Used when the built-in implementation has given up on a check (`needs_plugin` in struct
  * probe_result). */

@@ -9,7 +9,7 @@
 
 bool checker_needs_user_switch(const struct config_check *check)
 {
-        return check->type == CHECK_COMMAND && check->command.user != NULL;
+        return check->type == CHECK_COMMAND && check->command.user != nullptr;
 }
 
 void check_health_encode(struct writer *w, const struct check_health *health)

@@ -128,7 +128,7 @@ const char *probe_format_outcome(const struct probe_outcome *o, const char *targ
                 at += snprintf(at, (size_t)(end - at), " in %s", duration_format(o->duration, duration));
                 break;
         }
-        if (o->message != NULL)
+        if (o->message != nullptr)
                 snprintf(at, (size_t)(end - at), "%s%s",
                          reason_table[o->reason].tail == SUFFIX_NUMBER ? ", " : ": ", o->message);
         return text;

@@ -68,8 +68,7 @@ void inspect_backends(struct inspection *in, const struct program *p)
         json_t *results = json_object(), *unused;
         char key[DIGEST_TEXT_SIZE], detail[128], object[300];
 
-        json_object_foreach(p->backends, name, unused)
-        {
+        json_object_foreach (p->backends, name, unused) {
                 inspect_digest(in, name, strlen(name), key);
                 if (!is_owner && !json_get_integer(on_owner, key))
                         continue;

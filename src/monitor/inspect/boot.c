@@ -37,7 +37,7 @@ static bool runs_as_unit(const json_t *boot)
  * show that, because `haven restart` adds the node's name to it. */
 static bool is_named_by_hostname(const json_t *boot)
 {
-        json_auto_t *words = runs_as_unit(boot) ? unit_command_line("havend.service") : NULL;
+        json_auto_t *words = runs_as_unit(boot) ? unit_command_line("havend.service") : nullptr;
         bool by_hostname = words;
 
         for (size_t i = 0; i < json_array_size(words); i++) {
@@ -68,7 +68,7 @@ static void check_configuration(struct inspection *in, const json_t *boot, const
         struct config *c = config_load_lenient(path, keep_first_error, error, &good);
 
         if (!c) {
-                inspect_report(in, "config-file-invalid", NULL, object, "%s", error);
+                inspect_report(in, "config-file-invalid", nullptr, object, "%s", error);
                 return;
         }
         read_hostname(host);
@@ -78,15 +78,15 @@ static void check_configuration(struct inspection *in, const json_t *boot, const
         int self = config_find_node_by_hostname(c, by_hostname ? host : in->self);
         text_format(digest, sizeof(digest), "%llx", (unsigned long long)c->digest);
         if (self < 0 || strcmp(c->node[self].name, in->self) != 0)
-                inspect_report(in, "havend-would-not-start", NULL, object,
+                inspect_report(in, "havend-would-not-start", nullptr, object,
                                "%s %s does not select the node %s in %s",
                                by_hostname ? "the host name" : "the name", by_hostname ? host : in->self,
                                in->self, path);
         else if (key_load(c->key_path, &keys, reason) < 0)
-                inspect_report(in, "havend-would-not-start", NULL, object, "%s", reason);
+                inspect_report(in, "havend-would-not-start", nullptr, object, "%s", reason);
         else if (!json_has_string(boot, "digest", digest))
                 inspect_report(
-                        in, "config-file-pending", NULL, object,
+                        in, "config-file-pending", nullptr, object,
                         "%s differs from the configuration in effect, and takes effect at the next start",
                         path);
         key_wipe(&keys);
@@ -98,7 +98,7 @@ static void check_enabled(struct inspection *in, const json_t *boot, const char 
         const char *state = runs_as_unit(boot) ? unit_state("havend.service", "UnitFileState") : "";
 
         if (text_has_word("disabled masked enabled-runtime", state))
-                inspect_report(in, "havend-not-enabled", NULL, object,
+                inspect_report(in, "havend-not-enabled", nullptr, object,
                                "havend.service is %s, so %s does not rejoin the cluster after a reboot",
                                state, in->self);
 }
@@ -107,7 +107,7 @@ static void check_enabled(struct inspection *in, const json_t *boot, const char 
 static void update_copy(const json_t *boot)
 {
         const char *copy = json_get_string(boot, "copy");
-        auto_free char *running = NULL;
+        auto_free char *running = nullptr;
         ssize_t n = file_read_all(json_get_string(boot, "running"), SIZE_MAX, &running);
 
         if (n >= 0 && !file_has_content(copy, running, (size_t)n))

@@ -27,16 +27,19 @@ struct known_program {
 };
 
 static const struct known_program known_programs[] = {
-        {"nginx openresty", NULL, "-tq", {"/etc/nginx/nginx.conf"}},
-        {"haproxy", NULL, "-c", {NULL}},
-        {"php-fpm", NULL, "-t", {"php.ini", "conf.d", "/etc/php-fpm.conf", "/etc/php.ini", "/etc/php.d"}},
-        {"httpd apache2", NULL, "-t", {"/etc/httpd/conf", "/etc/httpd/conf*.d", "/etc/apache2/apache2.conf"}},
+        {"nginx openresty", nullptr, "-tq", {"/etc/nginx/nginx.conf"}},
+        {"haproxy", nullptr, "-c", {nullptr}},
+        {"php-fpm", nullptr, "-t", {"php.ini", "conf.d", "/etc/php-fpm.conf", "/etc/php.ini", "/etc/php.d"}},
+        {"httpd apache2",
+         nullptr,
+         "-t",
+         {"/etc/httpd/conf", "/etc/httpd/conf*.d", "/etc/apache2/apache2.conf"}},
         {"apachectl apache2ctl",
          "/usr/sbin/apachectl configtest",
-         NULL,
+         nullptr,
          {"/etc/apache2/apache2.conf", "/etc/apache2/envvars"}},
-        {"named", "named-checkconf", NULL, {"/etc/bind", "/etc/named.conf", "/etc/named"}},
-        {"unbound", "unbound-checkconf", NULL, {"/etc/unbound"}},
+        {"named", "named-checkconf", nullptr, {"/etc/bind", "/etc/named.conf", "/etc/named"}},
+        {"unbound", "unbound-checkconf", nullptr, {"/etc/unbound"}},
         {"postfix postmulti @postfix.service", "postconf -n", "-c", {"/etc/postfix"}},
         {"dovecot", "doveconf -n", "-c", {"/etc/dovecot"}},
 };
@@ -53,14 +56,14 @@ static const struct known_program *find_known_program(const struct program *p)
                 if (text_has_word(known_programs[i].names, program) ||
                     text_has_word(known_programs[i].names, unit))
                         return &known_programs[i];
-        return NULL;
+        return nullptr;
 }
 
 const char *const *program_config_paths(const struct program *p)
 {
         const struct known_program *known = find_known_program(p);
 
-        return known ? known->config : NULL;
+        return known ? known->config : nullptr;
 }
 
 /* Returns the default test of a well-known program, or NULL. */
@@ -72,7 +75,7 @@ static json_t *build_default_test(const struct program *p)
         /* The files of a program with its own root directory are elsewhere. BIND changes it with -t. */
         if (!known || json_get_string(p->unit, "RootDirectory")[0] ||
             json_get_string(p->unit, "RootImage")[0] || (known->tool && inspect_list_contains(p->argv, "-t")))
-                return NULL;
+                return nullptr;
         if (!known->tool) {
                 json_t *argv = json_copy(p->argv);
                 json_array_insert_new(argv, 1, json_string(known->option));
@@ -80,7 +83,7 @@ static json_t *build_default_test(const struct program *p)
         }
         json_t *argv = json_array();
         text_copy(words, sizeof(words), known->tool);
-        for (char *word = strtok_r(words, " ", &rest); word; word = strtok_r(NULL, " ", &rest))
+        for (char *word = strtok_r(words, " ", &rest); word; word = strtok_r(nullptr, " ", &rest))
                 json_array_append_new(argv, json_string(word));
         for (size_t i = 1; i + 1 < json_array_size(p->argv); i++) {
                 if (strcmp(string_at(p->argv, i), "-c") != 0)
@@ -106,7 +109,7 @@ static int errors_fd;
 static bool find_identity(const struct program *p)
 {
         const char *user = p->unit ? json_get_string(p->unit, "User") : json_get_string(p->settings, "user");
-        const struct passwd *account = user[0] ? getpwnam(user) : NULL;
+        const struct passwd *account = user[0] ? getpwnam(user) : nullptr;
         const struct group *group = getgrnam(json_get_string(p->unit, "Group"));
 
         identity.directory = p->unit ? json_get_string(p->unit, "WorkingDirectory")
@@ -131,7 +134,7 @@ static void prepare_test(void)
 
 static int run_test(const struct program *p, const json_t *command, struct child_run *run)
 {
-        char *const defaults[] = {(char *)CHILD_PATH_VARIABLE, (char *)"LC_ALL=C", NULL};
+        char *const defaults[] = {(char *)CHILD_PATH_VARIABLE, (char *)"LC_ALL=C", nullptr};
         char *argv[WORDS_MAX + 1] = {0}, *environment[WORDS_MAX + ARRAY_SIZE(defaults)] = {0};
         size_t count = 0;
         const char *name;
@@ -139,8 +142,7 @@ static int run_test(const struct program *p, const json_t *command, struct child
 
         for (size_t i = 0; i < json_array_size(command) && i < WORDS_MAX; i++)
                 argv[i] = (char *)string_at(command, i);
-        json_object_foreach(p->environment, name, value)
-        {
+        json_object_foreach (p->environment, name, value) {
                 if (count < WORDS_MAX &&
                     asprintf(&environment[count++], "%s=%s", name, json_string_value(value)) < 0)
                         abort();
@@ -155,7 +157,7 @@ static int run_test(const struct program *p, const json_t *command, struct child
         if (n > 0)
                 run->output[n] = '\0';
         cleanup_close(&errors_fd);
-        run->argv = run->env = NULL;
+        run->argv = run->env = nullptr;
         while (count > 0)
                 free(environment[--count]);
         return error;
@@ -238,13 +240,13 @@ void inspect_test_configuration(struct inspection *in, const struct program *p)
         int error = run_test(p, command, &run);
         remove_empty_pid_file(p);
         if (error || run.exec_error)
-                inspect_report(in, "service-test-unknown", p, NULL,
+                inspect_report(in, "service-test-unknown", p, nullptr,
                                "cannot run the configuration test %s: %s", name,
                                strerror(error ? -error : run.exec_error));
         else if (run.status == -1)
-                inspect_report(in, "service-test-unknown", p, NULL,
+                inspect_report(in, "service-test-unknown", p, nullptr,
                                "the configuration test %s has not ended within 15 s", name);
         else if (run.status != 0 && !(is_default && is_inconclusive(in, p, skip_warnings(output))))
-                inspect_report(in, "service-test-failed", p, NULL, "the configuration test %s fails%s%s",
+                inspect_report(in, "service-test-failed", p, nullptr, "the configuration test %s fails%s%s",
                                name, output[0] ? ": " : "", skip_log_prefix(skip_warnings(output)));
 }

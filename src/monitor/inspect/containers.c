@@ -43,12 +43,12 @@ void inspect_stray_containers(struct inspection *in, const struct program *p)
         const char *owner = json_get_string(p->group, "owner");
         json_auto_t *running = p->unit && owner[0] && runs_compose(p->argv)
                                        ? container_list_running(container_find_docker_directory())
-                                       : NULL;
+                                       : nullptr;
 
         for (size_t i = 0; i < json_array_size(running); i++)
                 if (belongs_to_unit(p, json_array_get(running, i))) {
                         inspect_report(
-                                in, "compose-outside-haven", p, NULL,
+                                in, "compose-outside-haven", p, nullptr,
                                 "the container %s of %s is running on %s, although its group runs on %s",
                                 json_get_string(json_array_get(running, i), "name"), p->object, in->self,
                                 owner);

@@ -35,17 +35,21 @@ static const struct tag {
         uint16_t value;
         const char *word; /* the ENTRY, or its prefix if there is an account */
         const char *unnamed;
-} tags[] = {{ACL_USER_OBJ, "owner", NULL}, {ACL_USER, "user:", "uid:"}, {ACL_GROUP_OBJ, "owning-group", NULL},
-            {ACL_GROUP, "group:", "gid:"}, {ACL_MASK, "mask", NULL},    {ACL_OTHER, "other", NULL}};
+} tags[] = {{ACL_USER_OBJ, "owner", nullptr},
+            {ACL_USER, "user:", "uid:"},
+            {ACL_GROUP_OBJ, "owning-group", nullptr},
+            {ACL_GROUP, "group:", "gid:"},
+            {ACL_MASK, "mask", nullptr},
+            {ACL_OTHER, "other", nullptr}};
 
 /* Returns NULL if the account has no name that a tree can hold. */
 static const char *find_name(const struct tag *tag, uint32_t id)
 {
-        const struct passwd *user = tag->value == ACL_USER ? getpwuid(id) : NULL;
-        const struct group *group = tag->value == ACL_GROUP ? getgrgid(id) : NULL;
-        const char *name = user ? user->pw_name : group ? group->gr_name : NULL;
+        const struct passwd *user = tag->value == ACL_USER ? getpwuid(id) : nullptr;
+        const struct group *group = tag->value == ACL_GROUP ? getgrgid(id) : nullptr;
+        const char *name = user ? user->pw_name : group ? group->gr_name : nullptr;
 
-        return name && text_is_sanitized(name) ? name : NULL;
+        return name && text_is_sanitized(name) ? name : nullptr;
 }
 
 static void add_entry(json_t *acl, const struct posix_acl_xattr_entry *e)
@@ -78,7 +82,7 @@ int file_acl_read(int fd, json_t *entry)
                         add_entry(acl, &k.entry[i]);
                 /* The kernel's order depends on this node's IDs, and would change the digest of the tree. */
                 auto_free char *sorted = json_dumps(acl, JSON_SORT_KEYS);
-                if (!sorted || json_object_set_new(entry, list->member, json_loads(sorted, 0, NULL)) != 0)
+                if (!sorted || json_object_set_new(entry, list->member, json_loads(sorted, 0, nullptr)) != 0)
                         return -ENOMEM;
         }
         return 0;
@@ -91,7 +95,7 @@ static const struct tag *find_tag(const char *key)
                 if (tag->unnamed ? text_starts_with(key, tag->word) || text_starts_with(key, tag->unnamed)
                                  : strcmp(key, tag->word) == 0)
                         return tag;
-        return NULL;
+        return nullptr;
 }
 
 /* `key` must be a valid ENTRY. */
@@ -109,8 +113,8 @@ static bool find_id(const char *key, uint32_t *ret_id)
                 *ret_id = (uint32_t)number;
                 return end != account && !*end && number < UINT32_MAX && !find_name(tag, *ret_id);
         }
-        const struct passwd *user = tag->value == ACL_USER ? getpwnam(account) : NULL;
-        const struct group *group = tag->value == ACL_GROUP ? getgrnam(account) : NULL;
+        const struct passwd *user = tag->value == ACL_USER ? getpwnam(account) : nullptr;
+        const struct group *group = tag->value == ACL_GROUP ? getgrnam(account) : nullptr;
         *ret_id = user ? user->pw_uid : group ? group->gr_gid : *ret_id;
         return user || group;
 }
@@ -132,8 +136,7 @@ static int write_list(int fd, const char *attribute, json_t *acl)
         size_t count = 0;
         uint32_t id;
 
-        json_object_foreach(acl, key, permissions)
-        {
+        json_object_foreach (acl, key, permissions) {
                 if (count == ENTRIES_MAX || !find_id(key, &id))
                         return -EINVAL;
                 k.entry[count++] = (struct posix_acl_xattr_entry){
@@ -154,7 +157,7 @@ int file_acl_write(int fd, const json_t *entry)
                 int error = acl ? write_list(fd, list->attribute, acl) : 0;
                 if (error)
                         return error;
-                if (acl || fgetxattr(fd, list->attribute, NULL, 0) <= 0)
+                if (acl || fgetxattr(fd, list->attribute, nullptr, 0) <= 0)
                         continue;
                 /* Without the access list, the owning group would have the permissions of the mask. */
                 if ((list == lists && fchmod(fd, 0700) == -1) || fremovexattr(fd, list->attribute) == -1)
@@ -172,8 +175,7 @@ bool file_acl_is_valid(const json_t *entry)
                 json_t *acl = json_object_get(entry, list->member);
                 if (acl && (json_object_size(acl) == 0 || json_has_string(entry, "type", "link")))
                         return false;
-                json_object_foreach(acl, key, permissions)
-                {
+                json_object_foreach (acl, key, permissions) {
                         if (!find_tag(key) || !text_is_sanitized(key) || !json_is_integer(permissions) ||
                             json_integer_value(permissions) & ~07)
                                 return false;
@@ -189,11 +191,10 @@ const char *file_acl_find_untranslatable(const json_t *entry)
         uint32_t id;
 
         for (const struct list *list = lists; list < lists + ARRAY_SIZE(lists); list++) {
-                json_object_foreach(json_object_get(entry, list->member), key, unused)
-                {
+                json_object_foreach (json_object_get(entry, list->member), key, unused) {
                         if (!find_id(key, &id))
                                 return key;
                 }
         }
-        return NULL;
+        return nullptr;
 }

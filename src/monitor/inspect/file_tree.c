@@ -94,7 +94,7 @@ json_t *file_tree_encode(const void *data, size_t size)
 {
         size_t length = sodium_base64_encoded_len(size, BASE64);
         char *text = malloc(length);
-        json_t *value = text ? json_string(sodium_bin2base64(text, length, data, size, BASE64)) : NULL;
+        json_t *value = text ? json_string(sodium_bin2base64(text, length, data, size, BASE64)) : nullptr;
 
         free(text);
         return value;
@@ -104,8 +104,8 @@ json_t *file_tree_encode(const void *data, size_t size)
 static void add_entry(struct scan *s, const char *path, const char *type, const struct stat *st,
                       json_t *content)
 {
-        const struct passwd *user = s->options.names_only ? NULL : getpwuid(st->st_uid);
-        const struct group *group = s->options.names_only ? NULL : getgrgid(st->st_gid);
+        const struct passwd *user = s->options.names_only ? nullptr : getpwuid(st->st_uid);
+        const struct group *group = s->options.names_only ? nullptr : getgrgid(st->st_gid);
         json_t *entry =
                 json_pack("{s:s, s:i, s:o, s:o}", "type", type, "mode", (int)(st->st_mode & 07777), "user",
                           user && text_is_sanitized(user->pw_name) ? json_string(user->pw_name)
@@ -160,7 +160,7 @@ static bool scan_attributes(struct scan *s, int at, const char *path)
 
 void file_tree_begin_digest(crypto_generichash_state *state)
 {
-        crypto_generichash_init(state, NULL, 0, crypto_generichash_BYTES);
+        crypto_generichash_init(state, nullptr, 0, crypto_generichash_BYTES);
 }
 
 json_t *file_tree_end_digest(crypto_generichash_state *state)
@@ -197,7 +197,7 @@ static int read_content(int fd, json_int_t size, file_tree_consumer *consume, vo
 int file_tree_read_content(const char *path, const json_t *entry, file_tree_consumer *consume, void *user)
 {
         auto_close int at = file_tree_open_parent(path);
-        json_auto_t *digest = NULL;
+        json_auto_t *digest = nullptr;
         struct stat st;
 
         if (at < 0)
@@ -225,13 +225,13 @@ static int embed_file(struct scan *s, int fd, const char *path, const struct sta
 
 static int digest_file(struct scan *s, int fd, const char *path, const struct stat *st)
 {
-        json_t *digest = NULL;
-        int error = read_content(fd, st->st_size, NULL, NULL, &digest);
+        json_t *digest = nullptr;
+        int error = read_content(fd, st->st_size, nullptr, nullptr, &digest);
 
         if (!error)
                 add_entry(s, path, "file", st,
                           json_pack("{s:I, s:o, s:o*}", "size", (json_int_t)st->st_size, "digest", digest,
-                                    "mtime", s->options.has_times ? json_integer(st->st_mtime) : NULL));
+                                    "mtime", s->options.has_times ? json_integer(st->st_mtime) : nullptr));
         return error;
 }
 
@@ -349,7 +349,7 @@ json_t *file_tree_read(const char *path, const struct file_tree_options *options
                                                ? "leads through a symbolic link or a file; list the real path"
                                                : strerror(-parent));
 
-        return good ? json_incref(tree) : NULL;
+        return good ? json_incref(tree) : nullptr;
 }
 
 json_t *file_tree_take_member(json_t *tree, const char *member)
@@ -357,8 +357,7 @@ json_t *file_tree_take_member(json_t *tree, const char *member)
         json_t *values = json_object(), *entry;
         const char *path;
 
-        json_object_foreach(tree, path, entry)
-        {
+        json_object_foreach (tree, path, entry) {
                 json_object_set(values, path, json_object_get(entry, member));
                 json_object_del(entry, member);
         }
@@ -371,10 +370,10 @@ char *file_tree_decode(const json_t *value, size_t *ret_size)
         size_t n = strlen(text);
         char *data = calloc(n + 1, 1);
 
-        if (data && sodium_base642bin((uint8_t *)data, n, text, n, NULL, ret_size, NULL, BASE64) == 0)
+        if (data && sodium_base642bin((uint8_t *)data, n, text, n, nullptr, ret_size, nullptr, BASE64) == 0)
                 return data;
         free(data);
-        return NULL;
+        return nullptr;
 }
 
 static bool is_valid_owner(const json_t *owner)
@@ -400,8 +399,7 @@ static bool has_valid_attributes(const json_t *entry)
                *value;
         const char *name;
 
-        json_object_foreach(labels, name, value)
-        {
+        json_object_foreach (labels, name, value) {
                 if (!is_label(name) || !is_valid_value(value))
                         return false;
         }
@@ -436,8 +434,7 @@ bool file_tree_is_valid(const json_t *tree, const char *root)
         const char *path;
         json_t *entry;
 
-        json_object_foreach((json_t *)tree, path, entry)
-        {
+        json_object_foreach ((json_t *)tree, path, entry) {
                 json_int_t mode = json_get_integer_or(entry, "mode", -1);
                 if (!has_valid_content(entry) || json_get_enum(entry, "type", types, ARRAY_SIZE(types)) < 0 ||
                     mode < 0 || mode > 07777 || !is_valid_owner(json_object_get(entry, "user")) ||
@@ -455,8 +452,7 @@ bool file_tree_fits(const json_t *tree, json_int_t bytes)
         const char *path;
         json_t *entry;
 
-        json_object_foreach((json_t *)tree, path, entry)
-        {
+        json_object_foreach ((json_t *)tree, path, entry) {
                 json_int_t size = MAX(json_get_integer(entry, "size"), 0);
                 if (size > bytes)
                         return false;

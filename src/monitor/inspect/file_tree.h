@@ -53,7 +53,8 @@ json_t *file_tree_read(const char *path, const struct file_tree_options *options
                        char why[static FILE_TREE_ERROR_SIZE]);
 /* Passes the content of the file that `entry` describes to `consume`. Returns 0 or a negative errno, which is -ESTALE if
  * the content is no longer the described one. */
-[[nodiscard]] int file_tree_read_content(const char *path, const json_t *entry, file_tree_consumer *consume, void *user);
+[[nodiscard]] int file_tree_read_content(const char *path, const json_t *entry, file_tree_consumer *consume,
+                                         void *user);
 /* Like strerror(), for a negative errno that can be -ESTALE. */
 const char *file_tree_error_text(int error);
 /* A file's `digest` is computed from crypto_generichash_update() between these two calls. */

@@ -140,10 +140,10 @@ static void scan_configuration(struct file_set *set, char *text)
 {
         char *lines, *words;
 
-        for (char *line = strtok_r(text, "\n", &lines); line; line = strtok_r(NULL, "\n", &lines)) {
+        for (char *line = strtok_r(text, "\n", &lines); line; line = strtok_r(nullptr, "\n", &lines)) {
                 bool is_included = false;
                 for (char *word = strtok_r(line, SEPARATORS, &words); word && word[0] != '#';
-                     word = strtok_r(NULL, SEPARATORS, &words)) {
+                     word = strtok_r(nullptr, SEPARATORS, &words)) {
                         bool includes = !strchr(word, '/') &&
                                         (strcasestr(word, "include") || strcmp(word, "import") == 0);
                         add_word(set, word, is_included);
@@ -157,7 +157,7 @@ static size_t remove_comments(char *text)
 {
         char *end = text, *lines;
 
-        for (char *line = strtok_r(text, "\r\n", &lines); line; line = strtok_r(NULL, "\r\n", &lines)) {
+        for (char *line = strtok_r(text, "\r\n", &lines); line; line = strtok_r(nullptr, "\r\n", &lines)) {
                 line += strspn(line, " \t");
                 const char *comment = strstr(line, " # ");
                 size_t n = comment ? (size_t)(comment - line) : strlen(line);
@@ -176,7 +176,7 @@ static size_t remove_comments(char *text)
 static void add_file(struct file_set *set, const char *path, bool scans)
 {
         char digest[DIGEST_TEXT_SIZE];
-        auto_free char *text = NULL;
+        auto_free char *text = nullptr;
         ssize_t n = file_read_all(path, set->only_scans ? FILE_TREE_SMALL_BYTES : FILE_SIZE_MAX, &text);
 
         if (n < 0) {
@@ -199,7 +199,7 @@ static void add_pattern(struct file_set *set, const char *pattern, bool scans)
         struct stat st;
         glob_t found;
 
-        if (inspect_is_provided(set->in, pattern) || glob(pattern, 0, NULL, &found) != 0)
+        if (inspect_is_provided(set->in, pattern) || glob(pattern, 0, nullptr, &found) != 0)
                 return;
         set->depth++;
         for (char **path = found.gl_pathv; *path && !set->is_partial; path++) {
@@ -278,12 +278,10 @@ static void add_default_configuration(struct file_set *set)
         const char *path;
         json_t *unused;
 
-        json_object_foreach(of_packages, path, unused)
-        {
+        json_object_foreach (of_packages, path, unused) {
                 add_packaged_path(set, path);
         }
-        json_object_foreach(set->program->embedded_paths, path, unused)
-        {
+        json_object_foreach (set->program->embedded_paths, path, unused) {
                 if (inventory_is_own_configuration(path))
                         add_start(set, path);
         }
@@ -297,9 +295,8 @@ static void add_scripts(struct file_set *set)
         const char *path;
         json_t *unused;
 
-        json_object_foreach(scripts, path, unused)
-        {
-                auto_free char *text = NULL;
+        json_object_foreach (scripts, path, unused) {
+                auto_free char *text = nullptr;
                 if (file_read_all(path, FILE_SIZE_MAX, &text) >= 0)
                         json_object_set_new(
                                 set->digests, path,
@@ -313,8 +310,7 @@ static void add_hosted_configuration(struct file_set *set)
         const char *path;
         json_t *unused;
 
-        json_object_foreach(paths, path, unused)
-        {
+        json_object_foreach (paths, path, unused) {
                 add_start(set, path);
         }
 }
@@ -369,8 +365,7 @@ static void compare_files(struct inspection *in, const struct program *p, const 
         json_t *digests = json_object_get(other, "digests"), *digest;
         const char *path;
 
-        json_object_foreach(digests, path, digest)
-        {
+        json_object_foreach (digests, path, digest) {
                 const json_t *local = json_object_get(own->digests, path);
                 if (local ? !json_equal(local, digest) : !own->is_partial)
                         report_file(in, p, path,
@@ -379,8 +374,7 @@ static void compare_files(struct inspection *in, const struct program *p, const 
                                             ? "is missing, unlike on"
                                             : "is not executable or not included, unlike on");
         }
-        json_object_foreach(own->digests, path, digest)
-        {
+        json_object_foreach (own->digests, path, digest) {
                 if (!json_object_get(digests, path) && !json_get_bool(other, "partial"))
                         report_file(in, p, path, "does not exist on");
         }

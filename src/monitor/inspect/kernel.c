@@ -29,12 +29,11 @@ const struct nlattr *inspect_netlink_attribute(const struct nlmsghdr *m, size_t 
 {
         const struct nlattr *a;
 
-        mnl_attr_for_each(a, m, header_size)
-        {
+        mnl_attr_for_each (a, m, header_size) {
                 if (mnl_attr_get_type(a) == type)
                         return a;
         }
-        return NULL;
+        return nullptr;
 }
 
 static int on_neighbor(const struct nlmsghdr *m, void *user)

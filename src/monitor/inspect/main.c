@@ -24,7 +24,7 @@ json_t *inspect_report(struct inspection *in, const char *code, const struct pro
         va_list args;
 
         if (json_array_size(in->findings) >= FINDINGS_MAX && strcmp(code, "service-file-differs") == 0)
-                return NULL; /* haven-core lists fewer than these, and says so. */
+                return nullptr; /* haven-core lists fewer than these, and says so. */
         va_start(args, format);
         text_abridge_vformat(cause, sizeof(cause), format, args);
         va_end(args);
@@ -45,7 +45,8 @@ void inspect_report_skipped(struct inspection *in, const char *subject, const ch
         va_start(args, format);
         vsnprintf(cause, sizeof(cause), format, args);
         va_end(args);
-        inspect_report(in, "inspection-incomplete", NULL, PATH_FORMAT("inspection %s", subject), "%s", cause);
+        inspect_report(in, "inspection-incomplete", nullptr, PATH_FORMAT("inspection %s", subject), "%s",
+                       cause);
 }
 
 bool inspect_is_provided(const struct inspection *in, const char *path)
@@ -125,7 +126,7 @@ const char *inspect_digest(const struct inspection *in, const void *bytes, size_
         const char *secret = json_get_string(in->request, "secret");
         unsigned char key[crypto_generichash_KEYBYTES], digest[crypto_generichash_BYTES_MIN];
 
-        crypto_generichash(key, sizeof(key), (const unsigned char *)secret, strlen(secret), NULL, 0);
+        crypto_generichash(key, sizeof(key), (const unsigned char *)secret, strlen(secret), nullptr, 0);
         crypto_generichash(digest, sizeof(digest), bytes, n, key, sizeof(key));
         return sodium_bin2hex(text, DIGEST_TEXT_SIZE, digest, DIGEST_TEXT_SIZE / 2);
 }
@@ -145,9 +146,8 @@ static json_t *parse_peer_descriptions(struct inspection *in)
         json_t *peer, *for_reply = json_object();
 
         in->peers = json_object_get(in->request, "peers");
-        json_object_foreach(in->peers, name, peer)
-        {
-                json_t *parsed = json_loads(json_get_string(peer, "description"), 0, NULL);
+        json_object_foreach (in->peers, name, peer) {
+                json_t *parsed = json_loads(json_get_string(peer, "description"), 0, nullptr);
                 json_object_set_new(peer, "description", parsed ? parsed : json_null());
                 json_object_set_new(for_reply, name,
                                     json_pack("{s:O*, s:O*}", "clients", json_object_get(parsed, "clients"),
@@ -194,11 +194,10 @@ static void finish_description(struct inspection *in)
         json_object_set_new(in->description, "release", json_string(getenv("HAVEN_RELEASE")));
         json_object_set_new(in->description, "findings",
                             json_integer((json_int_t)json_array_size(in->findings)));
-        if (json_dumpb(in->description, NULL, 0, JSON_COMPACT) > TRANSFER_BYTES_MAX)
+        if (json_dumpb(in->description, nullptr, 0, JSON_COMPACT) > TRANSFER_BYTES_MAX)
                 json_object_del(in->description, "same_files");
-        json_object_foreach(groups, name, group)
-        {
-                if (json_dumpb(in->description, NULL, 0, JSON_COMPACT) <= TRANSFER_BYTES_MAX)
+        json_object_foreach (groups, name, group) {
+                if (json_dumpb(in->description, nullptr, 0, JSON_COMPACT) <= TRANSFER_BYTES_MAX)
                         break;
                 json_object_del(group, "configuration");
                 json_object_del(group, "paths");
@@ -209,7 +208,7 @@ static void finish_description(struct inspection *in)
                 inspect_report_skipped(in, name, "the services of %s use too many files to be compared",
                                        in->self);
         }
-        if (json_dumpb(in->description, NULL, 0, JSON_COMPACT) > TRANSFER_BYTES_MAX)
+        if (json_dumpb(in->description, nullptr, 0, JSON_COMPACT) > TRANSFER_BYTES_MAX)
                 inspect_report_skipped(in, "description", "the description of %s is too large to be sent",
                                        in->self);
 }
@@ -254,8 +253,7 @@ static json_t *describe_program(const struct inspection *in, const struct progra
         json_t *files = json_array(), *unused;
         const char *path;
 
-        json_object_foreach(p->files, path, unused)
-        {
+        json_object_foreach (p->files, path, unused) {
                 if (path_is_within(path, "/etc") || path_is_within(path, "/run"))
                         json_array_append_new(files, json_string(path));
         }
@@ -278,7 +276,7 @@ static json_t *build_inventory_request(char *const *names)
                 const char *unit = PATH_FORMAT("%s%s", *names, has_type ? "" : ".service");
                 if (strcmp(unit_state(unit, "LoadState"), "loaded") != 0) {
                         fprintf(stderr, "haven-inspect: systemd cannot load the unit %s\n", unit);
-                        return NULL;
+                        return nullptr;
                 }
                 json_array_append_new(programs,
                                       json_pack("{s:s+, s:s}", "object", "service ", *names, "unit", unit));
@@ -293,7 +291,7 @@ static int print_inventory(char *const *names)
                 return EXIT_FAILURE;
         }
         json_auto_t *request =
-                strcmp(names[0], "-") == 0 ? json_loadf(stdin, 0, NULL) : build_inventory_request(names);
+                strcmp(names[0], "-") == 0 ? json_loadf(stdin, 0, nullptr) : build_inventory_request(names);
         if (!json_is_object(request) || sodium_init() < 0)
                 return EXIT_FAILURE;
         json_auto_t *description = json_object(), *reply = json_pack("{s:[], s:[]}", "programs", "findings");
@@ -319,7 +317,7 @@ int main(int argc, char **argv)
 {
         if (argc > 2 && strcmp(argv[1], "--inventory") == 0)
                 return print_inventory(argv + 2);
-        json_t *request = fcntl(REPLY_FD, F_SETFD, FD_CLOEXEC) == 0 ? json_loadf(stdin, 0, NULL) : NULL;
+        json_t *request = fcntl(REPLY_FD, F_SETFD, FD_CLOEXEC) == 0 ? json_loadf(stdin, 0, nullptr) : nullptr;
 
         if (!request || sodium_init() < 0) {
                 fputs("haven-inspect is started by havend and cannot be run directly, except with --inventory UNIT...\n",

@@ -57,8 +57,7 @@ void inspect_modules(struct inspection *in, const struct program *p)
                                             describe_modules(in, p));
                 return;
         }
-        json_object_foreach(modules, path, unused)
-        {
+        json_object_foreach (modules, path, unused) {
                 if (inspect_is_provided(in, path) || inspect_stat(in, path, &st))
                         continue;
                 inspect_report(in, "service-file-differs", p, PATH_FORMAT("file %s", path),

@@ -19,7 +19,7 @@ static const char *hash_text(const char *text, char digest[static DIGEST_SIZE])
 {
         unsigned char bytes[DIGEST_SIZE / 2];
 
-        crypto_generichash(bytes, sizeof(bytes), (const unsigned char *)text, strlen(text), NULL, 0);
+        crypto_generichash(bytes, sizeof(bytes), (const unsigned char *)text, strlen(text), nullptr, 0);
         return sodium_bin2hex(digest, DIGEST_SIZE, bytes, sizeof(bytes));
 }
 
@@ -33,8 +33,7 @@ static char *hash_names(json_t *tree)
 
         if (!hashes)
                 abort();
-        json_object_foreach(tree, name, entry)
-        {
+        json_object_foreach (tree, name, entry) {
                 text_format(text, sizeof(text), "%s%s", name,
                             json_has_string(entry, "type", "directory") ? "/" : "");
                 end = mempcpy(end, hash_text(text, digest), HASH_LENGTH);
@@ -53,8 +52,7 @@ static const char *find_missing(json_t *tree, const char *own, const char *other
 
         for (size_t i = 0, length = strlen(other); i + HASH_LENGTH <= length; i += HASH_LENGTH)
                 json_object_set_new(present, memcpy(hash, other + i, HASH_LENGTH), json_true());
-        json_object_foreach(tree, name, entry)
-        {
+        json_object_foreach (tree, name, entry) {
                 memcpy(hash, own + HASH_LENGTH * index++, HASH_LENGTH);
                 if (json_object_get(present, hash))
                         continue;
@@ -74,7 +72,7 @@ static const json_t *find_result(const json_t *part, const char *node, const cha
 {
         const json_t *result = json_object_get(json_object_get(part, "lacks"), node);
 
-        return json_has_string(result, "digest", digest) ? result : NULL;
+        return json_has_string(result, "digest", digest) ? result : nullptr;
 }
 
 /* `room` is the length of the hashes that still fit into the report. */
@@ -91,10 +89,9 @@ static json_t *describe_path(const json_t *request, const char *path, size_t *ro
         char *hashes = hash_names(tree);
         json_t *lacks = json_object(),
                *part = json_pack("{s:s, s:o}", "digest", hash_text(hashes, digest), "lacks", lacks);
-        json_object_foreach(reports, node, report)
-        {
+        json_object_foreach (reports, node, report) {
                 const json_t *other = find_path(report, path);
-                const char *other_digest = json_get_string(other, "digest"), *file = NULL;
+                const char *other_digest = json_get_string(other, "digest"), *file = nullptr;
                 if (strcmp(node, self) == 0 || !other_digest[0] || strcmp(other_digest, digest) == 0)
                         continue;
                 if (!find_result(other, self, digest) && !json_object_get(part, "hashes") &&

@@ -33,8 +33,7 @@ static void add_existing_paths(const struct inspection *in, json_t *found, json_
         json_t *unused;
         struct stat st;
 
-        json_object_foreach(paths, path, unused)
-        {
+        json_object_foreach (paths, path, unused) {
                 if (inspect_stat(in, path, &st))
                         json_object_set_new(found, path, json_integer(find_relevant_access(path, &st)));
         }
@@ -45,8 +44,7 @@ static json_t *test_paths(json_t *paths)
         json_t *granted = json_object(), *wanted;
         const char *path;
 
-        json_object_foreach(paths, path, wanted)
-        {
+        json_object_foreach (paths, path, wanted) {
                 int bits = 0;
                 for (int bit = X_OK; bit <= R_OK; bit <<= 1) /* paths.c reports a read-only file system. */
                         if (json_integer_value(wanted) & bit &&
@@ -64,17 +62,16 @@ static json_t *test_access(const json_t *account, json_t *paths)
 {
         gid_t own[GROUP_LIST_MAX], groups[GROUP_LIST_MAX];
         int own_count = getgroups(GROUP_LIST_MAX, own);
-        json_t *granted = NULL, *number;
+        json_t *granted = nullptr, *number;
         const char *name;
         size_t count = 0;
 
-        json_object_foreach(json_object_get(account, "groups"), name, number)
-        {
+        json_object_foreach (json_object_get(account, "groups"), name, number) {
                 if (count < GROUP_LIST_MAX)
                         groups[count++] = (gid_t)json_integer_value(number);
         }
         if (own_count < 0 || setgroups(count, groups) == -1)
-                return NULL;
+                return nullptr;
         if (setegid((gid_t)json_get_integer(account, "gid")) == 0 &&
             seteuid((uid_t)json_get_integer(account, "uid")) == 0)
                 granted = test_paths(paths);
@@ -107,7 +104,7 @@ static void compare_access(struct inspection *in, const struct program *p, const
                            const json_t *on_owner, json_t *paths)
 {
         json_auto_t *account = inventory_describe_account(p, user),
-                    *granted = account ? test_access(account, paths) : NULL, *reported = json_object();
+                    *granted = account ? test_access(account, paths) : nullptr, *reported = json_object();
         const char *path;
         json_t *wanted;
 
@@ -119,8 +116,7 @@ static void compare_access(struct inspection *in, const struct program *p, const
                                json_get_string(p->group, "owner"), in->self);
         if (!granted)
                 return;
-        json_object_foreach(paths, path, wanted)
-        {
+        json_object_foreach (paths, path, wanted) {
                 json_int_t denied = json_integer_value(wanted) & json_get_integer_or(on_owner, path, R_OK) &
                                     ~json_get_integer_or(granted, path, R_OK);
                 if (!denied || inventory_find_enclosing(reported, path))
@@ -135,7 +131,7 @@ static json_t *test_own_access(const struct program *p, const char *user, json_t
 {
         json_auto_t *account = inventory_describe_account(p, user);
 
-        return account ? test_access(account, paths) : NULL;
+        return account ? test_access(account, paths) : nullptr;
 }
 
 void inspect_access(struct inspection *in, const struct program *p)
@@ -150,8 +146,7 @@ void inspect_access(struct inspection *in, const struct program *p)
                            json_object_get(inspect_program_view(in, p, "configuration"), "digests"));
         if (json_object_get(p->settings, "files"))
                 add_existing_paths(in, paths, p->files);
-        json_object_foreach(users, user, value)
-        {
+        json_object_foreach (users, user, value) {
                 if (!is_owner)
                         compare_access(in, p, user, value, paths);
                 else if (json_get_integer(value, "uid") != 0)
@@ -187,8 +182,7 @@ void inspect_needed_units(struct inspection *in, const struct program *p, const 
                 json_object_set(inspect_group_member(in, p->group, "units"), p->object, p->units);
                 return;
         }
-        json_object_foreach(inspect_program_view(in, p, "units"), unit, endpoint)
-        {
+        json_object_foreach (inspect_program_view(in, p, "units"), unit, endpoint) {
                 if (json_is_string(endpoint) && !is_started_with_a_group(unit, programs, count) &&
                     unit_is_unavailable(unit))
                         inspect_report(in, "service-dependency-stopped", p, PATH_FORMAT("unit %s", unit),
@@ -201,7 +195,7 @@ void inspect_needed_units(struct inspection *in, const struct program *p, const 
 
 json_t *inspect_read_hosts(const struct inspection *in)
 {
-        auto_free char *text = NULL;
+        auto_free char *text = nullptr;
         json_t *hosts = json_object();
         struct ip ip;
 
@@ -211,7 +205,7 @@ json_t *inspect_read_hosts(const struct inspection *in)
                 if (!address || ip_parse(address, &ip) != 0 || ip_is_loopback(&ip) ||
                     inspect_is_node_address(in, address))
                         continue;
-                for (const char *name; (name = strtok_r(NULL, " \t\r", &words));)
+                for (const char *name; (name = strtok_r(nullptr, " \t\r", &words));)
                         json_object_set_new(hosts, name, json_true());
         }
         return hosts;
@@ -227,9 +221,8 @@ void inspect_hosts(struct inspection *in, const struct program *p)
                 json_object_set(inspect_group_member(in, p->group, "hosts"), p->object, p->hosts);
                 return;
         }
-        json_object_foreach(inspect_program_view(in, p, "hosts"), name, unused)
-        {
-                int error = getaddrinfo(name, NULL, NULL, &found);
+        json_object_foreach (inspect_program_view(in, p, "hosts"), name, unused) {
+                int error = getaddrinfo(name, nullptr, nullptr, &found);
                 if (error) {
                         inspect_report(
                                 in, "backend-unreachable", p, PATH_FORMAT("server %s", name),

@@ -64,8 +64,7 @@ static bool is_in_any_network(const char *address, json_t *networks)
         const char *network;
         json_t *value;
 
-        json_object_foreach(networks, network, value)
-        {
+        json_object_foreach (networks, network, value) {
                 if (!json_is_false(value) && inspect_is_in_network(address, network))
                         return true;
         }
@@ -87,7 +86,7 @@ static void report_route(struct inspection *in, const struct route_table *t, con
                 return;
         const struct program of_group = {.group = group};
         json_t *finding =
-                inspect_report(in, "route-missing", has_clients ? &of_group : NULL,
+                inspect_report(in, "route-missing", has_clients ? &of_group : nullptr,
                                PATH_FORMAT("route %s", to), "%s has no %s%s, but %s has one via %s", in->self,
                                !is_default       ? "route to "
                                : strchr(to, '6') ? "IPv6 default route"
@@ -103,8 +102,7 @@ static void compare_routes(struct inspection *in, const struct route_table *t, c
         const json_t *groups = json_object_get(in->request, "groups");
         const char *to;
 
-        json_object_foreach(routes, to, gateway)
-        {
+        json_object_foreach (routes, to, gateway) {
                 for (size_t i = 0; !json_object_get(t->destinations, to) && i < json_array_size(groups); i++)
                         report_route(in, t, json_array_get(groups, i), node, to, json_get_string(routes, to));
         }
@@ -120,8 +118,7 @@ static void inspect_routes(struct inspection *in, bool is_router)
         if (inspect_netlink_dump(NETLINK_ROUTE, RTM_GETROUTE, &(struct rtmsg){0}, sizeof(struct rtmsg),
                                  on_route, &t)) {
                 json_object_set(in->description, "routes", t.described);
-                json_object_foreach(in->peers, node, peer)
-                {
+                json_object_foreach (in->peers, node, peer) {
                         if (!json_get_bool(peer, "has_scripts"))
                                 compare_routes(in, &t, node, peer);
                 }
@@ -157,15 +154,14 @@ static void inspect_forwarding(struct inspection *in, bool translates, const cha
         json_t *peer;
 
         json_object_set_new(in->description, name, json_string(value == 1 ? "on" : "off"));
-        json_object_foreach(in->peers, node, peer)
-        {
+        json_object_foreach (in->peers, node, peer) {
                 const json_t *other = json_object_get(peer, "description");
                 if (value == 0 && TEXT_IS_ONE_OF(json_get_string(other, name), "on", "filtered"))
-                        inspect_report(in, "forwarding-differs", NULL, PATH_FORMAT("setting %s", name),
+                        inspect_report(in, "forwarding-differs", nullptr, PATH_FORMAT("setting %s", name),
                                        "%s does not forward packets, because %s is 0; on %s it is 1",
                                        in->self, name, node);
                 if (!translates && json_get_bool(other, "nat"))
-                        inspect_report(in, "firewall-differs", NULL, "chain nat",
+                        inspect_report(in, "firewall-differs", nullptr, "chain nat",
                                        "%s has no NAT chain, unlike %s", in->self, node);
         }
 }

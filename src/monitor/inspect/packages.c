@@ -17,8 +17,7 @@ static void describe_packages(struct inspection *in, const struct program *p)
                *versions = json_object(), *plugins = json_object(), *is_direct;
         const char *name;
 
-        json_object_foreach(packages, name, is_direct)
-        {
+        json_object_foreach (packages, name, is_direct) {
                 json_t *damage = packages_list_damage(name, json_object_get(in->request, "provided"));
                 if (json_is_true(is_direct)) {
                         json_object_set_new(versions, name,
@@ -52,7 +51,7 @@ static bool is_outdated(const char *name, const json_t *on_owner)
 
         return strverscmp(own, other) < 0 &&
                (n != measure_release(other) || strncmp(own, other, n) != 0 ||
-                updated_at < packages_get_install_time(name) || time(NULL) - updated_at > UPDATE_TIME_S);
+                updated_at < packages_get_install_time(name) || time(nullptr) - updated_at > UPDATE_TIME_S);
 }
 
 static bool is_upgrading(void)
@@ -76,7 +75,7 @@ static const char *find_own_damage(const struct inspection *in, const struct pro
         for (size_t i = 0; (is_complete_on_owner || other) && i < json_array_size(own); i++)
                 if (!inspect_list_contains(other, string_at(own, i)))
                         return string_at(own, i);
-        return own ? "" : NULL;
+        return own ? "" : nullptr;
 }
 
 static void compare_package(struct inspection *in, const struct program *p, const char *name,
@@ -111,8 +110,7 @@ void inspect_packages(struct inspection *in, const struct program *p)
         if (p->unit && json_has_string(p->group, "owner", in->self))
                 describe_packages(in, p);
         json_t *packages = inspect_program_view(in, p, "packages");
-        json_object_foreach(packages, name, is_complete)
-        {
+        json_object_foreach (packages, name, is_complete) {
                 compare_package(in, p, name, json_is_true(is_complete));
         }
 }

@@ -56,8 +56,8 @@ static const char *get_condition(const char *path, const struct stat *st)
 /* Nodes can number their users differently, so names are compared. */
 json_t *inspect_describe_path(const char *path, const struct stat *st)
 {
-        const struct passwd *user = st->st_uid ? getpwuid(st->st_uid) : NULL;
-        const struct group *group = st->st_gid ? getgrgid(st->st_gid) : NULL;
+        const struct passwd *user = st->st_uid ? getpwuid(st->st_uid) : nullptr;
+        const struct group *group = st->st_gid ? getgrgid(st->st_gid) : nullptr;
         const char *user_name = st->st_uid ? "unknown" : "root",
                    *group_name = st->st_gid ? "unknown" : "root";
 
@@ -130,7 +130,7 @@ static void add_entries(struct path_set *set, const char *directory)
         struct stat st;
         glob_t found;
 
-        if (glob(PATH_FORMAT("%s/%s", directory, is_data ? "*" : "index.*"), 0, NULL, &found) != 0)
+        if (glob(PATH_FORMAT("%s/%s", directory, is_data ? "*" : "index.*"), 0, nullptr, &found) != 0)
                 return;
         for (char **path = found.gl_pathv; *path; path++)
                 if (text_is_sanitized(*path) && !inspect_is_backup(*path) && examine(set, *path, &st) &&
@@ -146,7 +146,7 @@ static void add_local_authorities(struct path_set *set)
         glob_t found;
 
         if (glob("{/usr/local/share/ca-certificates/{,*/}*.crt,/etc/pki/ca-trust/source/anchors/*}",
-                 GLOB_BRACE, NULL, &found) != 0)
+                 GLOB_BRACE, nullptr, &found) != 0)
                 return;
         for (char **path = found.gl_pathv; *path; path++) {
                 const char *name = basename(*path);
@@ -166,20 +166,17 @@ static json_t *describe_paths(const struct inspection *in, const struct program 
         const char *path;
         json_t *unused;
 
-        json_object_foreach(p->paths, path, unused)
-        {
+        json_object_foreach (p->paths, path, unused) {
                 add_named_path(&set, path);
         }
-        json_object_foreach(p->paths, path, unused)
-        {
+        json_object_foreach (p->paths, path, unused) {
                 if (json_object_get(set.paths, path))
                         add_entries(&set, path);
         }
         if (json_array_size(p->argv) > 0)
                 add_local_authorities(&set);
         /* The program creates what is below these directories. */
-        json_object_foreach(p->directories, path, unused)
-        {
+        json_object_foreach (p->directories, path, unused) {
                 if (fnmatch("/var/@(cache|lib|log|spool)/*", path, FNM_EXTMATCH | FNM_PATHNAME) == 0)
                         add_named_path(&set, path);
         }
@@ -222,7 +219,7 @@ static bool is_unmounted(const char *path, const struct stat *st)
         if (!S_ISDIR(st->st_mode) || !is_on_system_disk(path, st))
                 return false;
         bool is_empty = inspect_is_installed(path) &&
-                        glob(PATH_FORMAT("%s/*", path), GLOB_NOSORT, NULL, &found) == GLOB_NOMATCH;
+                        glob(PATH_FORMAT("%s/*", path), GLOB_NOSORT, nullptr, &found) == GLOB_NOMATCH;
         globfree(&found);
         return is_empty || inspect_is_mounted_at_boot(path);
 }
@@ -230,7 +227,7 @@ static bool is_unmounted(const char *path, const struct stat *st)
 /* A server that already runs does not create the directory of its socket again. */
 static bool has_socket_in(const char *directory)
 {
-        auto_free char *sockets = NULL;
+        auto_free char *sockets = nullptr;
 
         return file_read_all("/proc/net/unix", SIZE_MAX, &sockets) > 0 &&
                strstr(sockets, PATH_FORMAT("%s/", directory));
@@ -277,7 +274,7 @@ static bool compare_path(struct inspection *in, const struct program *p, const c
 void inspect_paths(struct inspection *in, const struct program *p)
 {
         json_t *paths = inspect_program_view(in, p, "paths"), *other;
-        const char *path, *reported = NULL;
+        const char *path, *reported = nullptr;
 
         if (json_has_string(p->group, "owner", in->self)) {
                 json_object_set_new(inspect_group_member(in, p->group, "paths"), p->object,
@@ -285,8 +282,7 @@ void inspect_paths(struct inspection *in, const struct program *p)
                 return;
         }
         /* The paths are sorted. A directory's difference stands for those of its entries. */
-        json_object_foreach(paths, path, other)
-        {
+        json_object_foreach (paths, path, other) {
                 if (!(reported && path_is_within(path, reported)) && !inspect_is_provided(in, path) &&
                     compare_path(in, p, path, other))
                         reported = path;

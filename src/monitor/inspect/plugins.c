@@ -49,8 +49,7 @@ void inspect_add_plugins(const struct inspection *in, const char *package, json_
         struct stat st;
 
         packages_add_paths_named(package, PLUGIN_DIRECTORIES, directories);
-        json_object_foreach(directories, directory, is_directory)
-        {
+        json_object_foreach (directories, directory, is_directory) {
                 if (!json_is_false(is_directory) && text_is_sanitized(directory) &&
                     inventory_is_local(in, directory) && lstat(directory, &st) == 0 && S_ISDIR(st.st_mode))
                         add_entries(directory, package, directories, plugins);
@@ -64,10 +63,10 @@ static void search_directory(struct plugin_search *s, const char *directory, int
                 return;
         if (text_has_word(PLUGIN_DIRECTORIES, basename(directory))) {
                 if (json_object_size(inventory_find_owners(s->program, directory)) == 0)
-                        add_entries(directory, "", NULL, s->plugins);
+                        add_entries(directory, "", nullptr, s->plugins);
                 return;
         }
-        auto_closedir DIR *d = levels > 0 ? opendir(directory) : NULL;
+        auto_closedir DIR *d = levels > 0 ? opendir(directory) : nullptr;
         for (const struct dirent *e; (e = directory_next(d)) && s->entries_left-- > 0;)
                 if (e->d_type == DT_DIR && can_be_plugin(e->d_name))
                         search_directory(s, PATH_FORMAT("%s/%s", directory, e->d_name), levels - 1);
@@ -105,8 +104,7 @@ static void add_unpackaged_plugins(const struct inspection *in, const struct pro
         search_software(&s, strchrnul(p->unit ? json_get_string(p->unit, "WorkingDirectory")
                                               : json_get_string(p->settings, "directory"),
                                       '/'));
-        json_object_foreach(p->paths, path, unused)
-        {
+        json_object_foreach (p->paths, path, unused) {
                 search_software(&s, path);
         }
 }
@@ -134,8 +132,7 @@ void inspect_plugins(struct inspection *in, const struct program *p)
                         in, p,
                         inspect_ensure_object(inspect_group_member(in, p->group, "plugins"), p->object));
         json_t *plugins = inspect_program_view(in, p, "plugins");
-        json_object_foreach(plugins, path, unused)
-        {
+        json_object_foreach (plugins, path, unused) {
                 compare_plugin(in, p, path, json_get_string(plugins, path));
         }
 }

@@ -109,12 +109,12 @@ static bool overlaps(const struct listener *a, const struct listener *b)
 static const struct listener *find_rival(const json_t *group, const struct listener *wanted)
 {
         for (const struct listener *l = listeners; l < listeners + listener_count; l++) {
-                const json_t *other = l->program ? l->program->group : NULL;
+                const json_t *other = l->program ? l->program->group : nullptr;
                 if (overlaps(l, wanted) && other != group &&
                     !inspect_list_contains(json_object_get(group, "apart"), json_get_string(other, "name")))
                         return l;
         }
-        return NULL;
+        return nullptr;
 }
 
 static json_t *describe_listener(const struct listener *l)
@@ -146,18 +146,17 @@ static void check_ports(struct inspection *in, const struct program *p)
         const char *key;
         json_t *port;
 
-        json_object_foreach(ports, key, port)
-        {
+        json_object_foreach (ports, key, port) {
                 struct listener wanted = {.protocol = json_get_string(port, "protocol"),
                                           .port = (uint16_t)json_get_integer(port, "port"),
                                           .has_ipv4 = json_get_bool(port, "ipv4")};
                 const struct listener *rival = ip_parse(json_get_string(port, "address"), &wanted.ip) == 0
                                                        ? find_rival(p->group, &wanted)
-                                                       : NULL;
-                const char *holder = rival ? name_holder(rival) : NULL;
+                                                       : nullptr;
+                const char *holder = rival ? name_holder(rival) : nullptr;
                 /* systemd holds the sockets of socket units, and passes them on to the service. */
                 if (holder && strcmp(holder, "init.scope") != 0 && !strstr(holder, ".socket"))
-                        inspect_report(in, "port-in-use", p, NULL,
+                        inspect_report(in, "port-in-use", p, nullptr,
                                        "%s listens on %s port %u, which %s uses on %s", holder,
                                        wanted.protocol, wanted.port, p->object,
                                        json_get_string(p->group, "owner"));

@@ -49,7 +49,7 @@ static void check_admin_port(struct inspection *in, const char *node, const json
         }
         text_format(object, sizeof(object), "port %u of %s", port, node);
         if (is_blocked)
-                inspect_report(in, "admin-port-filtered", NULL, object,
+                inspect_report(in, "admin-port-filtered", nullptr, object,
                                "TCP port %u of %s does not answer %s, so 'haven apply' would fail there",
                                port, node, in->self);
 }
@@ -67,16 +67,14 @@ static bool probe_node(struct inspection *in, const char *node, const char *addr
         json_t *answer;
         struct ip ip;
 
-        json_object_foreach(ports, port, answer)
-        {
+        json_object_foreach (ports, port, answer) {
                 json_int_t at = json_get_integer(before, PATH_FORMAT("%s %s %s", node, address, port));
                 attempts = at && must_listen ? ATTEMPTS_IF_LOST : attempts;
                 json_object_set_new(ports, port, json_boolean(at && at > oldest));
         }
         if (ip_parse(address, &ip) != 0 || !probe_ports(&ip, ports, must_listen, attempts))
                 return false;
-        json_object_foreach(ports, port, answer)
-        {
+        json_object_foreach (ports, port, answer) {
                 const char *key = PATH_FORMAT("%s %s %s", node, address, port);
                 json_int_t at = json_get_integer(before, key);
                 if (json_is_true(answer))
@@ -93,10 +91,8 @@ static void collect_group_ports(const struct inspection *in, const json_t *group
         char key[16];
         struct ip ip;
 
-        json_object_foreach(programs, object, ports)
-        {
-                json_object_foreach(ports, name, port)
-                {
+        json_object_foreach (programs, object, ports) {
+                json_object_foreach (ports, name, port) {
                         text_format(key, sizeof(key), "%u", (uint16_t)json_get_integer(port, "port"));
                         if (json_has_string(port, "protocol", "TCP") &&
                             ip_parse(json_get_string(port, "address"), &ip) == 0 && !ip_is_loopback(&ip))
@@ -118,8 +114,7 @@ static void compare_firewalls(struct inspection *in, const char *node, const jso
         for (size_t i = 0; i < json_array_size(groups); i++)
                 if (inspect_list_contains(json_object_get(json_array_get(groups, i), "nodes"), node))
                         collect_group_ports(in, json_array_get(groups, i), wanted);
-        json_object_foreach(wanted, port, group)
-        {
+        json_object_foreach (wanted, port, group) {
                 json_object_set_new(admitted, port, json_false());
         }
         if (json_object_size(wanted) > 0 && json_object_get(peer, "address")) {
@@ -130,8 +125,7 @@ static void compare_firewalls(struct inspection *in, const char *node, const jso
                         inspect_report_skipped(in, "ports", "the ports of %s cannot be probed: %s", node,
                                                strerror(errno));
         }
-        json_object_foreach(wanted, port, group)
-        {
+        json_object_foreach (wanted, port, group) {
                 text_format(object, sizeof(object), "port %s", port);
                 if (json_get_bool(admitted, port) && json_is_false(json_object_get(seen_by_peer, port)))
                         inspect_report(in, "port-filtered", &(struct program){.group = group}, object,
@@ -148,8 +142,7 @@ json_t *inspect_ping_offline_nodes(const struct inspection *in)
         const char *node;
         struct ip ip;
 
-        json_object_foreach(offline, node, address)
-        {
+        json_object_foreach (offline, node, address) {
                 if (ip_parse(json_string_value(address), &ip) != 0 || !probe_ping(&ip))
                         continue;
                 json_auto_t *neighbors = inspect_read_neighbors();
@@ -173,12 +166,11 @@ static void describe_served_ports(struct inspection *in, const json_t *group, co
         json_t *served = json_object(), *answer;
         const char *port;
 
-        json_object_foreach(ports, port, answer)
-        {
+        json_object_foreach (ports, port, answer) {
                 if (json_is_true(answer))
                         json_object_set_new(served, port,
                                             json_pack("{s:s, s:s, s:i}", "protocol", "TCP", "address",
-                                                      address, "port", (int)strtol(port, NULL, 10)));
+                                                      address, "port", (int)strtol(port, nullptr, 10)));
         }
         json_object_set_new(inspect_group_member(in, group, "ports"), address, served);
 }
@@ -200,8 +192,7 @@ static json_t *probe_virtual_ip(struct inspection *in, const json_t *group, cons
                 json_object_update(offered, json_object_get(group, "ports"));
                 collect_group_ports(in, group, offered);
         }
-        json_object_foreach(offered, port, value)
-        {
+        json_object_foreach (offered, port, value) {
                 if (is_owner || json_is_true(value))
                         json_object_set_new(ports, port, json_false());
         }
@@ -225,17 +216,14 @@ static json_t *ping_hosts(const struct inspection *in, const char *network)
         json_t *hosts = json_object(), *value;
         struct ip ip;
 
-        json_object_foreach(neighbors, name, value)
-        {
+        json_object_foreach (neighbors, name, value) {
                 if (inspect_is_in_network(name, network) && json_object_size(hosts) < HOSTS_MAX)
                         json_object_set_new(hosts, name, json_false());
         }
-        json_object_foreach(in->peers, name, value)
-        {
+        json_object_foreach (in->peers, name, value) {
                 json_object_update(hosts, json_object_get(find_peer_view(value, network), "hosts"));
         }
-        json_object_foreach(hosts, name, value)
-        {
+        json_object_foreach (hosts, name, value) {
                 bool answers = !answered && ip_parse(name, &ip) == 0 && !probe_is_own_address(&ip) &&
                                probe_ping(&ip);
                 json_object_set_new(hosts, name, json_boolean(answers));
@@ -252,8 +240,7 @@ static void inspect_virtual_ips(struct inspection *in, const json_t *group, json
         uint8_t bits;
 
         json_object_set(clients, json_get_string(group, "name"), json_object_get(group, "servers"));
-        json_object_foreach(json_object_get(group, "networks"), network, state)
-        {
+        json_object_foreach (json_object_get(group, "networks"), network, state) {
                 const json_t *of_owner =
                         find_peer_view(json_object_get(in->peers, json_get_string(group, "owner")), network);
                 bool is_silent = json_get_bool(state, "is_silent");
@@ -267,8 +254,8 @@ static void inspect_virtual_ips(struct inspection *in, const json_t *group, json
                                     json_pack("{s:s, s:b, s:o*, s:o*}", "owner",
                                               json_get_string(group, "owner"), "is_recheck",
                                               json_get_bool(of_owner, "is_lost"), "ports",
-                                              is_silent ? NULL : probe_virtual_ip(in, group, network, &ip),
-                                              "hosts", is_silent ? ping_hosts(in, network) : NULL));
+                                              is_silent ? nullptr : probe_virtual_ip(in, group, network, &ip),
+                                              "hosts", is_silent ? ping_hosts(in, network) : nullptr));
         }
 }
 
@@ -280,8 +267,7 @@ void inspect_open_ports(struct inspection *in)
 
         for (size_t i = 0; i < json_array_size(groups); i++)
                 inspect_virtual_ips(in, json_array_get(groups, i), clients);
-        json_object_foreach(in->peers, node, peer)
-        {
+        json_object_foreach (in->peers, node, peer) {
                 compare_firewalls(in, node, peer, results);
                 check_admin_port(in, node, peer);
         }

@@ -10,7 +10,7 @@
 
 json_t *inspect_request_strings(char *const *list)
 {
-        json_t *array = list ? json_array() : NULL;
+        json_t *array = list ? json_array() : nullptr;
 
         for (; list && *list; list++)
                 json_array_append_new(array, json_string_sanitized(*list));
@@ -22,7 +22,7 @@ json_t *inspect_request_program(const struct config_resource *r)
         char object[PROBLEM_OBJECT_SIZE];
 
         if (r->stopped)
-                return NULL;
+                return nullptr;
         text_format(object, sizeof(object), "%s %s", config_resource_type_name(r->kind), r->name);
         if (r->kind == RESOURCE_SERVICE)
                 return json_pack("{s:s, s:s, s:o*}", "object", object, "unit", r->service.unit, "test",
@@ -30,7 +30,7 @@ json_t *inspect_request_program(const struct config_resource *r)
         if (resource_kind_is_database(r->kind))
                 return json_pack("{s:s, s:o*}", "object", object, "data", json_string(r->database.data));
         if (r->kind != RESOURCE_PROCESS)
-                return NULL;
+                return nullptr;
         return json_pack("{s:s, s:s, s:o*, s:o, s:o*, s:o*}", "object", object, "user", r->process.user,
                          "directory", json_string(r->process.directory), "argv",
                          inspect_request_strings(r->process.argv), "environment",

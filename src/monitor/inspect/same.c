@@ -57,7 +57,7 @@ static void check_cron(struct inspection *in, const char *unit)
         if (strcmp(state, "enabled") == 0)
                 state = unit_state(unit, "ActiveState");
         if (text_has_word("disabled masked inactive failed", state))
-                inspect_report(in, "cron-not-running", NULL, PATH_FORMAT("unit %s", unit),
+                inspect_report(in, "cron-not-running", nullptr, PATH_FORMAT("unit %s", unit),
                                "'same' lists cron jobs, but %s is %s on %s", unit, state, in->self);
 }
 
@@ -85,8 +85,7 @@ static bool differs_from_any_node(const struct inspection *in, const char *path)
         const char *node;
         json_t *unused;
 
-        json_object_foreach(in->peers, node, unused)
-        {
+        json_object_foreach (in->peers, node, unused) {
                 const json_t *other = json_object_get(find_published_digests(in, node, "same"), path);
                 if (other &&
                     !json_equal(other, json_object_get(json_object_get(in->description, "same"), path)))
@@ -106,8 +105,7 @@ static const char *find_differing_file(struct inspection *in, const char *node, 
 
         if (json_object_size(tree) > NAMED_FILES_MAX || !differs_from_any_node(in, path))
                 return path;
-        json_object_foreach(tree, file, entry)
-        {
+        json_object_foreach (tree, file, entry) {
                 json_auto_t *named = json_pack("[s, O]", file, entry);
                 auto_free char *text = json_dumps(named, JSON_COMPACT);
                 if (!text)

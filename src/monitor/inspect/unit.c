@@ -46,10 +46,10 @@ static json_t *read_value(sd_bus_message *m)
         char type;
 
         if (lib.sd_bus_message_peek_type(m, &type, &contents) <= 0)
-                return NULL;
+                return nullptr;
         if (strchr("arev", type)) {
                 if (lib.sd_bus_message_enter_container(m, type, contents) <= 0)
-                        return NULL;
+                        return nullptr;
                 json_t *result = type == 'v' ? read_value(m) : json_array();
                 for (json_t *item; type != 'v' && (item = read_value(m));)
                         json_array_append_new(result, item);
@@ -57,10 +57,10 @@ static json_t *read_value(sd_bus_message *m)
                 return result;
         }
         if (lib.sd_bus_message_read_basic(m, type, &value) <= 0)
-                return NULL;
+                return nullptr;
         json_t *result = type == 's'   ? json_string(value.text)
                          : type == 'b' ? json_boolean(value.flag)
-                                       : NULL;
+                                       : nullptr;
         return result ? result : json_null();
 }
 
@@ -68,15 +68,15 @@ static json_t *read_value(sd_bus_message *m)
 static json_t *query_unit(const char *unit, const char *interface, const char *name)
 {
         sd_bus *bus = get_bus();
-        sd_bus_message *reply = NULL;
-        char *path = NULL;
+        sd_bus_message *reply = nullptr;
+        char *path = nullptr;
 
         if (!bus || lib.sd_bus_path_encode("/org/freedesktop/systemd1/unit", unit, &path) < 0)
-                return NULL;
+                return nullptr;
         int error = lib.sd_bus_call_method(bus, SYSTEMD_NAME, path, "org.freedesktop.DBus.Properties",
-                                           name ? "Get" : "GetAll", NULL, &reply, name ? "ss" : "s",
+                                           name ? "Get" : "GetAll", nullptr, &reply, name ? "ss" : "s",
                                            interface, name);
-        json_t *value = error < 0 ? NULL : read_value(reply);
+        json_t *value = error < 0 ? nullptr : read_value(reply);
         lib.sd_bus_message_unref(reply);
         free(path);
         return value;
@@ -155,7 +155,7 @@ static void append_expanded(json_t *argv, const char *word, const json_t *enviro
 
         if (word[0] == '$' && word[1] != '{') {
                 text_copy(text, sizeof(text), json_get_string(environment, word + 1));
-                for (char *each = strtok_r(text, " \t", &rest); each; each = strtok_r(NULL, " \t", &rest))
+                for (char *each = strtok_r(text, " \t", &rest); each; each = strtok_r(nullptr, " \t", &rest))
                         json_array_append_new(argv, json_string(each));
                 return;
         }
@@ -171,7 +171,7 @@ static void append_expanded(json_t *argv, const char *word, const json_t *enviro
 
 static void load_unit(struct program *p, const char *name)
 {
-        json_auto_t *pairs = query_unit(name, "", NULL);
+        json_auto_t *pairs = query_unit(name, "", nullptr);
 
         p->unit = json_object();
         for (size_t i = 0; i < json_array_size(pairs); i++)
@@ -179,7 +179,7 @@ static void load_unit(struct program *p, const char *name)
                                 json_array_get(json_array_get(pairs, i), 1));
         if (!json_has_string(p->unit, "LoadState", "loaded")) {
                 json_decref(p->unit);
-                p->unit = NULL;
+                p->unit = nullptr;
         } else if (json_get_string(p->unit, "ControlGroup")[0]) {
                 text_format(p->cgroup, sizeof(p->cgroup), "/sys/fs/cgroup%s",
                             json_get_string(p->unit, "ControlGroup"));
@@ -285,7 +285,7 @@ static void require_path(struct inspection *in, const struct program *p, const c
                          const char *path)
 {
         if (is_settled(in, p, path) && access(path, F_OK) == -1 && errno == ENOENT)
-                inspect_report(in, "unit-cannot-start", p, NULL,
+                inspect_report(in, "unit-cannot-start", p, nullptr,
                                "%s does not exist, but the unit names it in %s=", path, setting);
 }
 
@@ -312,7 +312,7 @@ static void check_paths(struct inspection *in, const struct program *p)
                 require_path(in, p, "ExecStartPre", string_at(first, 0));
         const char *group = json_get_string(p->unit, "Group");
         if (group[strspn(group, "0123456789")] && !json_get_bool(p->unit, "DynamicUser") && !getgrnam(group))
-                inspect_report(in, "unit-cannot-start", p, NULL,
+                inspect_report(in, "unit-cannot-start", p, nullptr,
                                "the group %s does not exist, but the unit names it in Group=", group);
 }
 
@@ -326,7 +326,7 @@ static void check_dependencies(struct inspection *in, const struct program *p, c
                         continue;
                 const char *state = unit_state(name, "LoadState");
                 if (state[0] && strcmp(state, "loaded") != 0)
-                        inspect_report(in, "unit-cannot-start", p, NULL,
+                        inspect_report(in, "unit-cannot-start", p, nullptr,
                                        "the unit names %s in %s=, whose load state is '%s'", name, setting,
                                        state);
         }
@@ -363,7 +363,7 @@ static void check_conditions(struct inspection *in, const struct program *p, con
                 char failed[sizeof(words[i]) + 8];
                 text_format(failed, sizeof(failed), "%s failed", words[i]);
                 if (strstr(output, failed))
-                        inspect_report(in, "unit-cannot-start", p, NULL, "the unit's %s is not met",
+                        inspect_report(in, "unit-cannot-start", p, nullptr, "the unit's %s is not met",
                                        words[i]);
         }
 }

@@ -61,8 +61,8 @@ struct alert_state *alert_state_new(uint32_t author, uint64_t instance)
 {
         struct alert_state *state = calloc(1, sizeof(*state));
 
-        if (state == NULL)
-                return NULL;
+        if (state == nullptr)
+                return nullptr;
         state->author = author;
         state->instance = instance != 0 ? instance : 1;
         return state;
@@ -70,7 +70,7 @@ struct alert_state *alert_state_new(uint32_t author, uint64_t instance)
 
 void alert_state_free(struct alert_state *state)
 {
-        if (state == NULL)
+        if (state == nullptr)
                 return;
         for (size_t i = 0; i < state->count; i++)
                 free(state->record[i]);
@@ -107,7 +107,7 @@ static struct alert_record *find_record(const struct alert_state *state, uint64_
 {
         size_t i = lower_bound(state, key);
 
-        return i < state->count && state->record[i]->key == key ? state->record[i] : NULL;
+        return i < state->count && state->record[i]->key == key ? state->record[i] : nullptr;
 }
 
 static void remove_record_at(struct alert_state *state, size_t i)
@@ -148,10 +148,10 @@ static struct alert_record *store_record(struct alert_state *state, const struct
         bool there = i < state->count && state->record[i]->key == like->key;
 
         if (!there && !ARRAY_RESERVE(state->record, state->capacity, state->count + 1))
-                return NULL;
+                return nullptr;
         struct alert_record *r = malloc(sizeof(*r) + like->size);
-        if (r == NULL)
-                return NULL;
+        if (r == nullptr)
+                return nullptr;
         *r = *like;
         r->from_peer = from;
         r->seq = ++state->seq;
@@ -177,13 +177,13 @@ int alert_state_put(struct alert_state *state, uint64_t key, enum alert_record_t
 
         if (n > ALERT_STATE_VALUE_MAX)
                 return -EMSGSIZE;
-        if (old != NULL && !old->erased && old->size == n && memcmp(old->bytes, bytes, n) == 0)
+        if (old != nullptr && !old->erased && old->size == n && memcmp(old->bytes, bytes, n) == 0)
                 return -EALREADY;
-        if (old == NULL && state->count >= ALERT_STATE_RECORDS_MAX)
+        if (old == nullptr && state->count >= ALERT_STATE_RECORDS_MAX)
                 return -ENOSPC;
         fresh.clock = ++state->clock;
         fresh.size = (uint16_t)n;
-        return store_record(state, &fresh, bytes, -1) != NULL ? 0 : -ENOMEM;
+        return store_record(state, &fresh, bytes, -1) != nullptr ? 0 : -ENOMEM;
 }
 
 void alert_state_erase(struct alert_state *state, uint64_t key, uint32_t wall)
@@ -191,11 +191,11 @@ void alert_state_erase(struct alert_state *state, uint64_t key, uint32_t wall)
         const struct alert_record *old = find_record(state, key);
         struct alert_record mark = {.key = key, .erased = true, .author = state->author, .wall_s = wall};
 
-        if (old == NULL || old->erased)
+        if (old == nullptr || old->erased)
                 return;
         mark.type = old->type;
         mark.clock = ++state->clock;
-        store_record(state, &mark, NULL, -1);
+        store_record(state, &mark, nullptr, -1);
         prune_tombstones(state, wall);
 }
 
@@ -203,14 +203,14 @@ const struct alert_record *alert_state_get(const struct alert_state *state, uint
 {
         const struct alert_record *r = find_record(state, key);
 
-        return r != NULL && !r->erased ? r : NULL;
+        return r != nullptr && !r->erased ? r : nullptr;
 }
 
 bool alert_state_is_erased(const struct alert_state *state, uint64_t key)
 {
         const struct alert_record *r = find_record(state, key);
 
-        return r != NULL && r->erased;
+        return r != nullptr && r->erased;
 }
 
 const struct alert_record *alert_state_next(struct alert_cursor *at)
@@ -224,7 +224,7 @@ const struct alert_record *alert_state_next(struct alert_cursor *at)
                 at->finished = r->key == UINT64_MAX;
                 return r;
         }
-        return NULL;
+        return nullptr;
 }
 
 size_t alert_state_count(const struct alert_state *state, enum alert_record_type kind)
@@ -280,12 +280,12 @@ static bool decode_record(struct reader *from, struct alert_record *ret, const u
 static const struct alert_record *next_record_for_peer(const struct alert_state *state, uint32_t seq,
                                                        int peer)
 {
-        const struct alert_record *best = NULL;
+        const struct alert_record *best = nullptr;
 
         for (size_t i = 0; i < state->count; i++) {
                 const struct alert_record *r = state->record[i];
 
-                if (r->seq > seq && r->from_peer != peer && (best == NULL || r->seq < best->seq))
+                if (r->seq > seq && r->from_peer != peer && (best == nullptr || r->seq < best->seq))
                         best = r;
         }
         return best;
@@ -304,13 +304,13 @@ size_t alert_state_encode_update(struct alert_state *state, int peer, uint8_t *b
         if (p->instance == 0 && state->seq == 0)
                 return 0; /* There are no records, and the peer has not made contact. */
         writer_init(&w, bytes + UPDATE_HEADER_SIZE, size - UPDATE_HEADER_SIZE);
-        while (p->instance != 0 && (r = next_record_for_peer(state, last, peer)) != NULL) {
+        while (p->instance != 0 && (r = next_record_for_peer(state, last, peer)) != nullptr) {
                 if ((size_t)(w.end - w.at) < RECORD_HEADER_SIZE + (size_t)r->size)
                         break;
                 encode_record(&w, r);
                 last = r->seq;
         }
-        if (p->instance != 0 && next_record_for_peer(state, last, peer) == NULL)
+        if (p->instance != 0 && next_record_for_peer(state, last, peer) == nullptr)
                 last = state->seq;
         size_t n = UPDATE_HEADER_SIZE + (size_t)(w.at - (bytes + UPDATE_HEADER_SIZE));
         writer_init(&w, bytes, UPDATE_HEADER_SIZE);
@@ -326,7 +326,7 @@ size_t alert_state_encode_update(struct alert_state *state, int peer, uint8_t *b
 
 static bool is_newer_record(const struct alert_record *r, const struct alert_record *than)
 {
-        if (than == NULL)
+        if (than == nullptr)
                 return true;
         return r->clock != than->clock ? r->clock > than->clock : r->author > than->author;
 }
@@ -352,7 +352,7 @@ void alert_state_on_lost_write(struct alert_state *state, alert_record_lost_fn *
 static void report_lost_write(const struct alert_state *state, enum alert_record_type type,
                               const uint8_t *bytes, size_t n)
 {
-        if (state->on_lost != NULL && n > 0)
+        if (state->on_lost != nullptr && n > 0)
                 state->on_lost(state->user, type, bytes, n);
 }
 
@@ -370,15 +370,15 @@ static void merge_record(struct alert_state *state, int8_t from, const struct al
                         report_lost_write(state, record->type, value, record->size);
                 return;
         }
-        if (old == NULL && state->count >= ALERT_STATE_RECORDS_MAX)
+        if (old == nullptr && state->count >= ALERT_STATE_RECORDS_MAX)
                 return;
-        if (old != NULL && from >= 0 && old->author != record->author &&
+        if (old != nullptr && from >= 0 && old->author != record->author &&
             !alert_state_peer_has_record(state, old->key, from)) {
                 unsent_size = old->size;
                 memcpy(unsent, old->bytes, unsent_size);
         }
         const struct alert_record *fresh = store_record(state, record, value, from);
-        if (fresh != NULL && on_changed != NULL)
+        if (fresh != nullptr && on_changed != nullptr)
                 on_changed(user, fresh);
         report_lost_write(state, record->type, unsent, unsent_size);
 }
@@ -468,7 +468,7 @@ bool alert_state_peer_has_record(const struct alert_state *state, uint64_t key, 
         const struct alert_record *r = find_record(state, key);
         const struct peer_sync_state *p = &state->peer[peer];
 
-        return r == NULL || r->from_peer == peer ||
+        return r == nullptr || r->from_peer == peer ||
                (p->instance != 0 && p->knows_our_instance && p->acked_seq >= r->seq);
 }
 
@@ -486,7 +486,7 @@ int alert_state_encode(const struct alert_state *state, uint8_t **ret_bytes, siz
         for (size_t i = 0; i < state->count; i++)
                 size += RECORD_HEADER_SIZE + state->record[i]->size;
         uint8_t *bytes = malloc(size);
-        if (bytes == NULL)
+        if (bytes == nullptr)
                 return -ENOMEM;
         writer_init(&w, bytes, size);
         writer_put_u32(&w, FILE_MAGIC);
@@ -519,6 +519,6 @@ int alert_state_decode(struct alert_state *state, const uint8_t *bytes, size_t n
         if (clock >= UINT64_MAX / 2 || !are_records_valid(r))
                 return -EBADMSG;
         state->clock = clock;
-        merge_records(state, -1, &r, NULL, NULL);
+        merge_records(state, -1, &r, nullptr, nullptr);
         return 0;
 }

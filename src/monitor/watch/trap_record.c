@@ -59,7 +59,7 @@ bool trap_record_check_is_configured(const struct config *config, const char *na
         char watched[TRAP_RECORD_NAME_SIZE];
         int watch, service, host;
 
-        if (slash == NULL)
+        if (slash == nullptr)
                 return false;
         snprintf(watched, sizeof(watched), "%.*s", (int)(slash - name), name);
         if (config_find_watch_target(config, watched, &watch, &service, &host) < 0 || host < 0)

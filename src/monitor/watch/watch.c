@@ -19,17 +19,17 @@ struct watches *watches_new(const struct config *config)
 {
         struct watches *w = calloc(1, sizeof(*w));
 
-        if (w == NULL)
-                return NULL;
+        if (w == nullptr)
+                return nullptr;
         w->config = config;
         for (size_t i = 0; i < config->watch_count; i++) {
                 w->first_target[i] = w->count;
                 w->count += config->watch[i].host_count * config->watch[i].service_count;
         }
         w->targets = calloc(w->count + 1, sizeof(*w->targets));
-        if (w->targets == NULL) {
+        if (w->targets == nullptr) {
                 free(w);
-                return NULL;
+                return nullptr;
         }
         for (size_t i = 0; i < config->watch_count; i++)
                 for (size_t s = 0; s < config->watch[i].service_count; s++)
@@ -46,7 +46,7 @@ struct watches *watches_new(const struct config *config)
 
 void watches_free(struct watches *w)
 {
-        if (w == NULL)
+        if (w == nullptr)
                 return;
         free(w->targets);
         free(w);
@@ -358,16 +358,16 @@ static struct watch_suppression *find_suppression(struct watches *w, enum watch_
         for (size_t i = 0; i < w->suppression_count; i++)
                 if (w->suppressions[i].type == kind && strcmp(w->suppressions[i].about, about) == 0)
                         return &w->suppressions[i];
-        return NULL;
+        return nullptr;
 }
 
 int watches_add_suppression(struct watches *w, const struct watch_suppression *mark)
 {
         struct watch_suppression *at = find_suppression(w, mark->type, mark->about);
 
-        if (at == NULL && w->suppression_count == SUPPRESSIONS_MAX)
+        if (at == nullptr && w->suppression_count == SUPPRESSIONS_MAX)
                 return -ENOSPC;
-        if (at == NULL)
+        if (at == nullptr)
                 at = &w->suppressions[w->suppression_count++];
         *at = *mark;
         return 0;
@@ -377,7 +377,7 @@ void watches_remove_suppression(struct watches *w, enum watch_suppression_type k
 {
         struct watch_suppression *at = find_suppression(w, kind, about);
 
-        if (at != NULL)
+        if (at != nullptr)
                 *at = w->suppressions[--w->suppression_count];
 }
 
@@ -418,7 +418,7 @@ const struct watch_suppression *watches_find_suppression(const struct watches *w
                     selector_matches(suppression->about, watch_target_name(w, t, name)))
                         return suppression;
         }
-        return NULL;
+        return nullptr;
 }
 
 bool watches_has_matching_target(const struct watches *w, const char *about)

@@ -43,7 +43,7 @@ static bool is_dependency_failing(struct watches *w, const char *name)
 
 static bool is_any_dependency_failing(struct watches *w, char *const *depends)
 {
-        for (; depends != NULL && *depends != NULL; depends++)
+        for (; depends != nullptr && *depends != nullptr; depends++)
                 if (is_dependency_failing(w, *depends))
                         return true;
         return false;
@@ -99,7 +99,7 @@ static span dependency_list_detection_time(const struct watches *w, char *const 
         int watch, service, host;
         span maximum = SPAN_ZERO;
 
-        for (; depends != NULL && *depends != NULL; depends++)
+        for (; depends != nullptr && *depends != nullptr; depends++)
                 if (config_find_watch_target(w->config, *depends, &watch, &service, &host) == 0) {
                         const struct config_service *s = &w->config->watch[watch].service[service];
 
@@ -151,10 +151,10 @@ bool watch_alert_applies_to(const struct watches *w, const struct config_alert *
         char service[2 * NAME_SIZE];
 
         snprintf(service, sizeof(service), "%s:%s", c->name, c->service[t->service].name);
-        for (char **about = a->subjects; about != NULL && *about != NULL; about++)
+        for (char **about = a->subjects; about != nullptr && *about != nullptr; about++)
                 if (strcmp(*about, c->name) == 0 || strcmp(*about, service) == 0)
                         return true;
-        return a->subjects == NULL;
+        return a->subjects == nullptr;
 }
 
 static void send_notification(const struct notify_context *ctx, struct watch_target *t, int alert,
@@ -252,8 +252,8 @@ static bool send_due_target_notifications(const struct notify_context *ctx, stru
 
         if (watch_target_is_settled(t))
                 return false;
-        bool quiet = watches_find_suppression(w, t, SUPPRESSION_DISABLED, now) != NULL ||
-                     watches_find_suppression(w, t, SUPPRESSION_SILENCED, now) != NULL;
+        bool quiet = watches_find_suppression(w, t, SUPPRESSION_DISABLED, now) != nullptr ||
+                     watches_find_suppression(w, t, SUPPRESSION_SILENCED, now) != nullptr;
         detect_flapping(ctx, t, quiet || t->dependency_failing);
         if (t->incident.flapping)
                 return true;
@@ -261,7 +261,8 @@ static bool send_due_target_notifications(const struct notify_context *ctx, stru
             (quiet || t->dependency_failing || !instant_reached(now, earliest_notification_time(w, t)) ||
              !period_list_contains(c->period, c->period_count, ctx->time->weekday, ctx->time->minute)))
                 return true;
-        notify_matching_alerts(ctx, t, watches_find_suppression(w, t, SUPPRESSION_ACKNOWLEDGED, now) != NULL);
+        notify_matching_alerts(ctx, t,
+                               watches_find_suppression(w, t, SUPPRESSION_ACKNOWLEDGED, now) != nullptr);
         return true;
 }
 

@@ -280,9 +280,9 @@ void address_cancel_early_probe(struct address *a)
 bool address_is_in_kernel(const struct address *a)
 {
         const struct interfaces *all = &a->manager->interfaces;
-        const struct local_address *here = NULL;
+        const struct local_address *here = nullptr;
 
-        while ((here = address_table_find(&all->addresses, &a->ip, here)) != NULL)
+        while ((here = address_table_find(&all->addresses, &a->ip, here)) != nullptr)
                 if (vip_owns_entry(all, here, a->prefix, a->ifindex))
                         return true;
         return false;

@@ -298,13 +298,13 @@ void address_free(struct address *a)
         *at = a->next;
         a->freed = true;
         vip_scheduler_dequeue(a);
-        address_table_remove(&a->manager->vips, address_table_find(&a->manager->vips, &a->ip, NULL));
+        address_table_remove(&a->manager->vips, address_table_find(&a->manager->vips, &a->ip, nullptr));
         vip_invalidate_host_addresses(a->manager);
         vip_gate_recheck_interface(a->manager, a->ifindex);
         vmac_unbind_interface(a);
         vmac_schedule_update(a->manager);
         neighbor_endpoint_free(a->endpoint);
-        a->endpoint = NULL;
+        a->endpoint = nullptr;
         uv_timer_stop(&a->timer);
         uv_close((uv_handle_t *)&a->timer, loop_free_handle_data);
 }
@@ -384,7 +384,7 @@ static void reset_tcp_connections(struct address *a)
         instant until = instant_min(instant_add(manager->resets_started, TCP_RESET_TIME_BUDGET),
                                     instant_add(now, quarter));
         if (instant_before(now, until))
-                tcp_reset_connections(&a->ip, NULL, until);
+                tcp_reset_connections(&a->ip, nullptr, until);
 }
 
 int address_release(struct address *a)

@@ -66,15 +66,15 @@ void conflict_evaluate_replies(struct address *a, instant now)
 {
         struct conflict_check *c = &a->conflict;
         const struct neighbor_query *q =
-                c->probe_sent && a->segment ? segment_find_query(a->segment, &a->ip) : NULL;
+                c->probe_sent && a->segment ? segment_find_query(a->segment, &a->ip) : nullptr;
         int64_t interval_s = (int64_t)a->manager->vips.count / CHECKS_PER_SECOND;
-        const struct mac *other = NULL;
+        const struct mac *other = nullptr;
 
         c->probe_sent = false;
         if (!q)
                 return;
         const struct neighbor_query *peer =
-                a->role.holder == HOLDER_PEER ? segment_find_query(a->segment, &a->role.peer) : NULL;
+                a->role.holder == HOLDER_PEER ? segment_find_query(a->segment, &a->role.peer) : nullptr;
         bool comparable = a->role.holder != HOLDER_PEER || (peer && peer->mac_count > 0);
         for (size_t i = 0; comparable && i < q->mac_count; i++)
                 if (!query_has_reply_from(peer, q->mac[i]) &&

@@ -64,7 +64,7 @@ static const char *format_label(const struct address *a, char label[static IFNAM
                         ? snprintf(label, IFNAMSIZ, "%s:%s", a->device, a->label)
                         : 0;
 
-        return n > 0 && n < IFNAMSIZ ? label : NULL;
+        return n > 0 && n < IFNAMSIZ ? label : nullptr;
 }
 
 int vip_write_to_kernel(struct address *a, instant now)

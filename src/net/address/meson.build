@@ -8,7 +8,7 @@ gate_source = meson.current_source_dir() / 'lease_gate/gate.bpf.c'
 # Meson would link a file whose name ends in .o.
 gate_object = custom_target('gate.bpf', input: 'lease_gate/gate.bpf.c', output: 'gate.bpf', depfile: 'gate.bpf.d',
                             command: [clang, '-target', host_machine.endian() == 'big' ? 'bpfeb' : 'bpfel', '-mcpu=v3', '-O2', '-g',
-                                      '-Wall', '-Wextra', get_option('werror') ? ['-Werror'] : [],
+                                      '-std=gnu23', '-Wall', '-Wextra', get_option('werror') ? ['-Werror'] : [],
                                       '-ffile-prefix-map=' + meson.project_build_root() + '=.',
                                       '-ffile-prefix-map=' + meson.project_source_root() + '=.',
                                       '-isystem', asm_include, '-MD', '-MF', '@DEPFILE@', '-MQ',

@@ -45,8 +45,7 @@ static void parse_entry(const struct nlmsghdr *message, struct entry *e)
         e->protocol = is_rule ? 0 : head->rtm_protocol;
         e->is_exemption = e->protocol == PROTOCOL_HAVEN_OUTGOING &&
                           head->rtm_dst_len == (head->rtm_family == AF_INET ? 32 : 128);
-        mnl_attr_for_each(a, message, sizeof(*head))
-        {
+        mnl_attr_for_each (a, message, sizeof(*head)) {
                 uint16_t type = mnl_attr_get_type(a), size = mnl_attr_get_payload_len(a);
                 if (type == (is_rule ? FRA_SRC : RTA_PREFSRC) && size <= sizeof(e->owner.bytes)) {
                         e->owner.family = head->rtm_family;
@@ -96,7 +95,8 @@ static bool names_its_owner(const struct entry *e)
 
 static bool has_owner(const struct entry *e, const struct interfaces *all)
 {
-        return names_its_owner(e) && e->owner.family && address_table_find(&all->addresses, &e->owner, NULL);
+        return names_its_owner(e) && e->owner.family &&
+               address_table_find(&all->addresses, &e->owner, nullptr);
 }
 
 static bool is_orphan(const struct entry *e, const struct entries *list, const struct interfaces *all)
@@ -117,7 +117,7 @@ static int remove_entry(struct netlink *n, struct entry *e)
         request->nlmsg_type = request->nlmsg_type == RTM_NEWRULE ? RTM_DELRULE : RTM_DELROUTE;
         request->nlmsg_flags = NLM_F_REQUEST | NLM_F_ACK;
         request->nlmsg_seq = ++n->sequence;
-        int error = netlink_transact(n, request, NULL, NULL);
+        int error = netlink_transact(n, request, nullptr, nullptr);
         return error == -ENOENT || error == -ESRCH ? 0 : error;
 }
 

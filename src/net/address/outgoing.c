@@ -33,8 +33,7 @@ static uint32_t read_mtu(const struct nlattr *metrics)
 {
         const struct nlattr *a;
 
-        mnl_attr_for_each_nested(a, metrics)
-        {
+        mnl_attr_for_each_nested (a, metrics) {
                 if (mnl_attr_get_type(a) == RTAX_MTU)
                         return mnl_attr_get_u32(a);
         }
@@ -59,8 +58,7 @@ static int on_route(const struct nlmsghdr *message, void *user)
                 errno = E2BIG;
                 return MNL_CB_ERROR;
         }
-        mnl_attr_for_each(a, message, sizeof(*head))
-        {
+        mnl_attr_for_each (a, message, sizeof(*head)) {
                 switch (mnl_attr_get_type(a)) {
                 case RTA_DST: read_ip(a, head->rtm_family, &r.route.destination); break;
                 case RTA_GATEWAY: read_ip(a, head->rtm_family, &r.route.via); break;
@@ -104,7 +102,7 @@ static int read_main_table(sa_family_t family, struct route_table *t)
 static const struct netlink_route *find_best_route(const struct route_table *t, const struct ip *network,
                                                    uint8_t length)
 {
-        const struct netlink_route *best = NULL;
+        const struct netlink_route *best = nullptr;
 
         for (size_t i = 0; i < t->count; i++) {
                 const struct route *r = &t->entry[i].is.route;
@@ -157,7 +155,7 @@ static int want_routes(struct address *a, struct route_table *t, bool adds)
         for (size_t i = 0; !error && i < a->outgoing.exempt_count; i++) {
                 const struct ip *host = &a->outgoing.exempt[i];
                 const struct netlink_route *best =
-                        host->family == a->ip.family ? find_best_route(t, host, bits) : NULL;
+                        host->family == a->ip.family ? find_best_route(t, host, bits) : nullptr;
                 if (!needs_cover(a, best))
                         continue;
                 struct netlink_route r = *best;

@@ -34,12 +34,12 @@ static struct neighbor *add_neighbor_dependency(struct address *a, struct networ
         struct vip_manager *manager = a->manager;
 
         if (!ip->family || vip_is_managed(manager, ip) || interfaces_by_address(&manager->interfaces, ip))
-                return NULL;
+                return nullptr;
         struct neighbor *n = find_neighbor(manager, s->ifindex, ip);
         if (!n) {
                 n = malloc(sizeof(*n));
                 if (!n)
-                        return NULL;
+                        return nullptr;
                 *n = (struct neighbor){.next = manager->reachability.neighbors,
                                        .segment = s,
                                        .ip = *ip,
@@ -76,8 +76,8 @@ static void register_neighbors_to_probe(struct address *a, instant now)
 
         a->segment = a->role.group && a->endpoint
                              ? segment_find_or_add(&manager->reachability.segments, a->ifindex, a->ip.family)
-                             : NULL;
-        a->gateway = NULL;
+                             : nullptr;
+        a->gateway = nullptr;
         if (!a->segment)
                 return;
         a->segment->used = true;
@@ -115,7 +115,7 @@ static void free_unused_neighbors(struct reachability_state *survey)
 
 static void record_reply_or_miss(struct neighbor *n, bool round_over, instant asked_at)
 {
-        const struct neighbor_query *q = n->probe_sent ? segment_find_query(n->segment, &n->ip) : NULL;
+        const struct neighbor_query *q = n->probe_sent ? segment_find_query(n->segment, &n->ip) : nullptr;
 
         n->missed = q && !q->answered && round_over;
         if (!q || (!q->answered && !round_over))
@@ -157,13 +157,13 @@ struct neighbor *reachability_collect_replies(struct vip_manager *manager, insta
 static const struct neighbor *find_unreachable_neighbor(const struct address *a)
 {
         if (a->gateway)
-                return a->gateway->isolated ? a->gateway : NULL;
+                return a->gateway->isolated ? a->gateway : nullptr;
         for (size_t i = 0; i < a->verify_count; i++) {
                 const struct neighbor *n = find_neighbor(a->manager, a->ifindex, &a->verify[i]);
                 if (n && n->isolated)
                         return n;
         }
-        return NULL;
+        return nullptr;
 }
 
 void reachability_report_isolation(struct address *a)
@@ -171,9 +171,9 @@ void reachability_report_isolation(struct address *a)
         char text[VIP_STATUS_TEXT_SIZE], ip[IP_TEXT_SIZE];
         const struct neighbor *lost = find_unreachable_neighbor(a);
 
-        if (a->isolated == (lost != NULL) || !a->on_isolation)
+        if (a->isolated == (lost != nullptr) || !a->on_isolation)
                 return;
-        a->isolated = lost != NULL;
+        a->isolated = lost != nullptr;
         if (lost)
                 text_format(
                         text, sizeof(text),
@@ -189,7 +189,7 @@ void reachability_report_isolation(struct address *a)
  * neighbor replies again after an interruption, the address is announced again. */
 static void update_verification(struct address *a)
 {
-        const struct neighbor *silent = NULL;
+        const struct neighbor *silent = nullptr;
         instant oldest = INSTANT_NEVER;
         char ip[IP_TEXT_SIZE];
 
@@ -208,7 +208,7 @@ static void update_verification(struct address *a)
         }
         if (a->awaits_neighbor && !silent && a->state == ADDRESS_HELD)
                 address_announce(a); /* The neighbor might have missed the announcements. */
-        a->awaits_neighbor = silent != NULL;
+        a->awaits_neighbor = silent != nullptr;
         if (a->state == ADDRESS_VERIFIED && oldest.us != INSTANT_NEVER.us)
                 a->verified_at = instant_max(a->verified_at, oldest);
 }
@@ -234,7 +234,7 @@ void reachability_send_probes(struct vip_manager *manager, instant now)
                 n->probe_sent = is_probe_due(n, now) &&
                                 segment_add_query(n->segment, &n->ip, n->ip.family == AF_INET);
         for (struct address *a = manager->first; a; a = a->next) {
-                if (a->isolated != (find_unreachable_neighbor(a) != NULL))
+                if (a->isolated != (find_unreachable_neighbor(a) != nullptr))
                         address_schedule_task(a, VIP_TASK_REPORT_ISOLATION, now);
                 if (address_is_held(a) && a->carrier)
                         update_verification(a);

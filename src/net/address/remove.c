@@ -43,7 +43,7 @@ int vip_enable_promote_secondaries(struct netlink *n, const struct net_interface
         mnl_attr_nest_end(request, settings);
         mnl_attr_nest_end(request, ipv4);
         mnl_attr_nest_end(request, families);
-        int error = netlink_transact(n, request, NULL, NULL);
+        int error = netlink_transact(n, request, nullptr, nullptr);
         if (!error)
                 log_info("%s: enabled promote_secondaries (a sysctl), so that removing a virtual IP does not "
                          "remove other addresses",
@@ -60,7 +60,7 @@ static int remove_any_ipv4_entry(struct netlink *n, const struct local_address *
 
         *head = (struct ifaddrmsg){.ifa_family = AF_INET, .ifa_index = entry->ifindex};
         mnl_attr_put(request, IFA_LOCAL, ip_size(&entry->ip), entry->ip.bytes);
-        return netlink_transact(n, request, NULL, NULL);
+        return netlink_transact(n, request, nullptr, nullptr);
 }
 
 static int remove_from_interface(struct netlink *n, const struct net_interface *link,
@@ -96,10 +96,10 @@ bool vip_owns_entry(const struct interfaces *all, const struct local_address *en
 int vip_remove_entries(struct netlink *n, struct interfaces *all, const struct ip *ip, uint8_t prefix,
                        unsigned ifindex)
 {
-        const struct local_address *next = NULL;
+        const struct local_address *next = nullptr;
         int result = 0;
 
-        while ((next = address_table_find(&all->addresses, ip, next)) != NULL) {
+        while ((next = address_table_find(&all->addresses, ip, next)) != nullptr) {
                 const struct local_address entry = *next;
                 if (!vip_owns_entry(all, &entry, prefix, ifindex))
                         continue;
@@ -109,7 +109,7 @@ int vip_remove_entries(struct netlink *n, struct interfaces *all, const struct i
                         continue;
                 }
                 interfaces_record_address(all, &entry, false);
-                next = NULL; /* The table has changed. */
+                next = nullptr; /* The table has changed. */
         }
         return result;
 }

@@ -18,8 +18,8 @@ bool vip_owns_entry(const struct interfaces *all, const struct local_address *en
                     unsigned ifindex);
 /* Removes the entries for which vip_owns_entry() is true from the kernel and from `all`. Other addresses of
  * their networks stay. Returns 0 if all are gone, or a negative errno. */
-[[nodiscard]] int vip_remove_entries(struct netlink *n, struct interfaces *all, const struct ip *ip, uint8_t prefix,
-                       unsigned ifindex);
+[[nodiscard]] int vip_remove_entries(struct netlink *n, struct interfaces *all, const struct ip *ip,
+                                     uint8_t prefix, unsigned ifindex);
 /* Enables the sysctl promote_secondaries, without which Linux removes all IPv4 addresses of a network together
  * with the first one. Returns 0 or a negative errno. */
 [[nodiscard]] int vip_enable_promote_secondaries(struct netlink *n, const struct net_interface *link);

@@ -177,7 +177,7 @@ void address_set_routes(struct address *a, const struct address_routes *routes)
 
 const struct ip *vip_routes_default_gateway(const struct address *a)
 {
-        const struct route *best = NULL;
+        const struct route *best = nullptr;
 
         for (size_t i = 0; i < a->route_count; i++) {
                 const struct route *r = &a->route[i];
@@ -185,5 +185,5 @@ const struct ip *vip_routes_default_gateway(const struct address *a)
                     (!best || r->metric < best->metric))
                         best = r;
         }
-        return best ? &best->via : NULL;
+        return best ? &best->via : nullptr;
 }

@@ -63,7 +63,7 @@ void vip_scheduler_dequeue(struct address *a)
 {
         if (a->queue)
                 TAILQ_REMOVE(a->queue, a, queued);
-        a->queue = NULL;
+        a->queue = nullptr;
 }
 
 static void run_first_queued_address(struct vip_work_queue *queue)

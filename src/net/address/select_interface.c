@@ -144,7 +144,7 @@ static const struct net_interface *select_interface(struct address *a)
         if (a->wanted_device[0])
                 return interfaces_by_name(all, a->wanted_device);
         const struct net_interface *link = interfaces_by_subnet(all, &a->ip, vip_is_managed, a->manager);
-        a->had_subnet |= link != NULL;
+        a->had_subnet |= link != nullptr;
         if (!may_use_default_route_interface(a))
                 return link;
         /* The default route disappears while its interface is down. Keep using the previously selected
@@ -180,7 +180,7 @@ static void unbind_interface(struct address *a)
 
         vmac_unbind_interface(a);
         neighbor_endpoint_free(a->endpoint);
-        a->endpoint = NULL;
+        a->endpoint = nullptr;
         a->ifindex = 0;
         a->device[0] = '\0';
         vip_gate_recheck_interface(a->manager, ifindex);
@@ -210,7 +210,7 @@ static void bind_interface(struct address *a, const struct net_interface *link)
                 r = neighbor_endpoint_new(a->manager->loop, a->manager->sender, &a->manager->listeners,
                                           &place, &a->ip, address_on_neighbor_event, a, &a->endpoint);
         if (r < 0) {
-                a->endpoint = NULL;
+                a->endpoint = nullptr;
                 log_warning(
                         "%s: cannot listen for ARP or neighbor discovery: %s; haven tries again at the next "
                         "change of a network interface",
@@ -275,7 +275,7 @@ static void reselect_interface(struct address *a)
         }
         vmac_bind_interface(a);
         if (!a->ifindex)
-                link = NULL;
+                link = nullptr;
         if (!link)
                 a->state = ADDRESS_WAITING;
         else if (a->state == ADDRESS_WAITING && (link->carrier || !a->acquiring))

@@ -43,7 +43,7 @@ static struct mnl_socket *open_socket(void)
 
         if (s && mnl_socket_bind(s, 0, MNL_SOCKET_AUTOPID) == -1) {
                 mnl_socket_close(s);
-                return NULL;
+                return nullptr;
         }
         return s;
 }

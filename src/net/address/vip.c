@@ -19,7 +19,7 @@ bool vip_is_managed(void *takeover, const struct ip *ip)
 {
         const struct vip_manager *manager = takeover;
 
-        return address_table_find(&manager->vips, ip, NULL) != NULL;
+        return address_table_find(&manager->vips, ip, nullptr) != nullptr;
 }
 
 /* Updates all addresses after a change of the interface tables. An event callback can free any address. The

@@ -117,8 +117,8 @@ bool vip_should_yield(struct vip_manager *manager);
 
 /* Creates an address object from a copy of `want`. If the interface has no carrier, ADDRESS_EV_CARRIER_LOST
  * is reported immediately. Returns 0 or a negative errno. */
-[[nodiscard]] int address_new(struct vip_manager *manager, const struct address_spec *want, address_event_fn *on_event,
-                void *user, struct address **ret_address);
+[[nodiscard]] int address_new(struct vip_manager *manager, const struct address_spec *want,
+                              address_event_fn *on_event, void *user, struct address **ret_address);
 /* Frees the object and stops its timers. A held address stays in the kernel; call address_release() first to
  * remove it. */
 void address_free(struct address *a);
@@ -237,7 +237,8 @@ bool vip_find_interface(struct vip_manager *manager, const struct ip *local,
 void vip_gate_remove_leftover_addresses(struct vip_manager *manager, uint32_t instance);
 /* Loads a new eBPF lease filter, which replaces any that this process has loaded before. Returns 0, or a
  * negative errno with a message in `reason`; in that case nothing has changed. */
-[[nodiscard]] int vip_gate_load(struct vip_manager *manager, uint32_t instance, char reason[static VIP_GATE_TEXT_SIZE]);
+[[nodiscard]] int vip_gate_load(struct vip_manager *manager, uint32_t instance,
+                                char reason[static VIP_GATE_TEXT_SIZE]);
 int vip_gate_add_address(struct vip_manager *manager, const struct ip *ip, uint8_t prefix, bool leased);
 void vip_gate_attach_all(struct vip_manager *manager);
 /* Detaches the eBPF lease filter from every interface, including the filter of an earlier run. This is

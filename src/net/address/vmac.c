@@ -36,7 +36,7 @@ void vmac_unbind_interface(struct address *a)
 {
         vmac_select_endpoint(a, false);
         neighbor_endpoint_free(a->vmac.other_endpoint);
-        a->vmac.other_endpoint = NULL;
+        a->vmac.other_endpoint = nullptr;
         a->vmac.ifindex = 0;
         a->vmac.configured = false;
 }
@@ -51,7 +51,7 @@ void vmac_bind_interface(struct address *a)
         if (a->ifindex)
                 vmac_link_name(manager->instance, a->ifindex, a->vmac.mac, a->vmac.name);
         const struct net_interface *link =
-                a->endpoint ? interfaces_by_name(&manager->interfaces, a->vmac.name) : NULL;
+                a->endpoint ? interfaces_by_name(&manager->interfaces, a->vmac.name) : nullptr;
         vmac_schedule_update(manager);
         if ((link ? link->index : 0) == a->vmac.ifindex)
                 return;
@@ -97,14 +97,14 @@ static const char *explain_unusable_vmac(const struct address *a)
                 return "another interface of this node has that MAC address";
         if (a->vmac.error == -EOPNOTSUPP)
                 return "the kernel has no macvlan driver";
-        return a->vmac.error ? strerror(-a->vmac.error) : NULL;
+        return a->vmac.error ? strerror(-a->vmac.error) : nullptr;
 }
 
 bool vmac_has_fault(const struct address *a, char text[static VIP_STATUS_TEXT_SIZE])
 {
         char mac[MAC_TEXT_SIZE];
         /* Report no fault for an address that this node already holds, so that it stays in service. */
-        const char *why = a->vmac.wanted && !address_is_held(a) ? explain_unusable_vmac(a) : NULL;
+        const char *why = a->vmac.wanted && !address_is_held(a) ? explain_unusable_vmac(a) : nullptr;
 
         if (!why)
                 return false;
@@ -135,10 +135,10 @@ int vmac_allow_traffic(struct address *a)
 
 int vmac_register_in_gate(struct vip_manager *manager, const struct ip *ip, bool leased)
 {
-        const struct local_address *here = NULL;
+        const struct local_address *here = nullptr;
         int r = 0;
 
-        while (r == 0 && (here = address_table_find(&manager->interfaces.addresses, ip, here)) != NULL) {
+        while (r == 0 && (here = address_table_find(&manager->interfaces.addresses, ip, here)) != nullptr) {
                 const struct net_interface *link = interfaces_by_index(&manager->interfaces, here->ifindex);
                 if (link && vmac_link_is_ours(manager->instance, link))
                         r = lease_gate_add_mac(manager->gate, link->index, link->mac, leased);

@@ -60,7 +60,7 @@ int vmac_link_create(struct netlink *n, const char *name, unsigned parent, struc
         mnl_attr_put_u32(request, IFLA_MACVLAN_MODE, MACVLAN_MODE_BRIDGE);
         mnl_attr_nest_end(request, data);
         mnl_attr_nest_end(request, info);
-        int r = netlink_transact(n, request, NULL, NULL);
+        int r = netlink_transact(n, request, nullptr, nullptr);
         return r == -EEXIST ? 0 : r;
 }
 
@@ -93,9 +93,9 @@ int vmac_link_configure(const char *name, const char *parent, bool ipv4)
                  * they would be the same on all nodes. */
                 {"ipv6", name, "addr_gen_mode", "1", "1"},
                 {"ipv6", name, "accept_ra", "0", "0"},
-                {"ipv4", ipv4 ? parent : NULL, "arp_ignore", "1", "128"},
+                {"ipv4", ipv4 ? parent : nullptr, "arp_ignore", "1", "128"},
                 /* Never use a virtual IP as the sender of the parent's own ARP requests. */
-                {"ipv4", ipv4 ? parent : NULL, "arp_announce", "2", "2"},
+                {"ipv4", ipv4 ? parent : nullptr, "arp_announce", "2", "2"},
         };
 
         for (size_t i = 0; i < ARRAY_SIZE(settings); i++) {
@@ -115,7 +115,7 @@ static int change_link(struct netlink *n, uint16_t type, const struct ifinfomsg 
         struct ifinfomsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
 
         *head = *change;
-        int r = netlink_transact(n, request, NULL, NULL);
+        int r = netlink_transact(n, request, nullptr, nullptr);
         /* ENODEV is not an error: the interface was just deleted, and the kernel's notification will
          * follow. */
         return r == -ENODEV ? 0 : r;

@@ -35,7 +35,7 @@ static bool read_line(struct bgp_query *q, struct reply_line *l)
                 return bgp_report_fail(&q->report, BGP_STATUS_ERROR, "BIRD sent the malformed line \"%.80s\"",
                                        l->buffer);
         if (coded)
-                l->code = (int)strtol(l->buffer, NULL, 10);
+                l->code = (int)strtol(l->buffer, nullptr, 10);
         l->last = coded && l->buffer[4] == ' ';
         l->text = l->buffer + (coded ? 5 : 0);
         l->text += strspn(l->text, " \t");
@@ -66,7 +66,8 @@ static const char *value_after_label(const struct reply_line *l, const char *lab
 {
         size_t length = strlen(label);
 
-        return strncmp(l->text, label, length) == 0 ? l->text + length + strspn(l->text + length, " ") : NULL;
+        return strncmp(l->text, label, length) == 0 ? l->text + length + strspn(l->text + length, " ")
+                                                    : nullptr;
 }
 
 /* Reads the state of BIRD's BGP sessions. BIRD lists one "channel" for each address family of a session. The
@@ -114,9 +115,9 @@ static bool read_exported_route(struct bgp_query *q, uint32_t med, struct bgp_ro
                            *value = value_after_label(&l, "BGP.med:");
                 source = source ? source : value_after_label(&l, "source:");
                 value = value ? value : value_after_label(&l, "bgp_med:");
-                found |= source != NULL;
+                found |= source != nullptr;
                 learned |= source && text_starts_with(source, "BGP");
-                has_med |= value && strtoul(value, NULL, 10) == med;
+                has_med |= value && strtoul(value, nullptr, 10) == med;
         }
         if (found && !learned) {
                 export->sessions++;

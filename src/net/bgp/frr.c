@@ -21,21 +21,21 @@ static json_t *run_json_command(struct bgp_query *q, const char *command)
         size_t size = 0;
 
         if (!bgp_query_send(q, command, '\0'))
-                return NULL;
+                return nullptr;
         while (size < 4 || memcmp(reply + size - 4, "\0\0\0", 3) != 0) {
                 int c = getc(q->stream);
                 if (c == EOF || size == sizeof(reply)) {
                         bgp_query_fail_io(q, c != EOF ? EMSGSIZE : ferror(q->stream) ? errno : 0);
-                        return NULL;
+                        return nullptr;
                 }
                 reply[size++] = (char)c;
         }
-        json_t *object = json_loads(reply, 0, NULL);
+        json_t *object = json_loads(reply, 0, nullptr);
         if (json_is_object(object))
                 return object;
         json_decref(object);
         bgp_report_fail(&q->report, BGP_STATUS_ERROR, "FRR replied to '%s' with \"%.80s\"", command, reply);
-        return NULL;
+        return nullptr;
 }
 
 /* Returns true if the BGP session is usable for this address family. FRR shows "Established" even if the peer
@@ -57,9 +57,9 @@ static bool query_sessions(struct bgp_query *q)
                 text_format(command, sizeof(command), "show bgp %s unicast summary json",
                             family_names[family]);
                 json_auto_t *summary = run_json_command(q, command);
-                good = summary != NULL;
-                json_object_foreach(json_object_get(summary, "peers"), name, peer) good =
-                        good && bgp_query_add_session(q, name, family, is_established(peer));
+                good = summary != nullptr;
+                json_object_foreach (json_object_get(summary, "peers"), name, peer)
+                        good = good && bgp_query_add_session(q, name, family, is_established(peer));
         }
         return good;
 }
@@ -70,10 +70,10 @@ static const json_t *find_local_best_path(const json_t *route)
         const json_t *path;
         size_t i;
 
-        json_array_foreach(json_object_get(route, "paths"), i,
-                           path) if (json_get_bool(path, "sourced") &&
-                                     json_object_get(path, "bestpath")) return path;
-        return NULL;
+        json_array_foreach (json_object_get(route, "paths"), i, path)
+                if (json_get_bool(path, "sourced") && json_object_get(path, "bestpath"))
+                        return path;
+        return nullptr;
 }
 
 static bool query_route(struct bgp_query *q, const struct ip *ip, uint32_t med,

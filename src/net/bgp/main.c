@@ -44,16 +44,16 @@ static bool parse_arguments(int argc, char **argv, struct monitor_request *r)
                 return false;
         r->daemon = strcmp(argv[ARG_DAEMON], "bird") == 0  ? &bgp_bird_ops
                     : strcmp(argv[ARG_DAEMON], "frr") == 0 ? &bgp_frr_ops
-                                                           : NULL;
+                                                           : nullptr;
         r->socket = argv[ARG_SOCKET];
-        r->hash = (uint32_t)strtoul(argv[ARG_HASH], NULL, 10);
+        r->hash = (uint32_t)strtoul(argv[ARG_HASH], nullptr, 10);
         for (int i = ARG_ROUTES; i < argc; i++, r->count++) {
                 char *med = argv[i];
                 if (ip_parse(strsep(&med, "="), &r->ip[r->count]) < 0 || !med)
                         return false;
-                r->med[r->count] = (uint32_t)strtoul(med, NULL, 10);
+                r->med[r->count] = (uint32_t)strtoul(med, nullptr, 10);
         }
-        return r->daemon != NULL;
+        return r->daemon != nullptr;
 }
 
 static bool is_report_changed_or_due(const struct bgp_query *q, const struct monitor_request *r)
@@ -78,7 +78,7 @@ static int connect_to_daemon_with_retry(struct bgp_query *q, const struct monito
                                         q->daemon, r->socket, strerror(-fd));
                 if (is_report_changed_or_due(q, r))
                         return -1;
-                poll(NULL, 0, (int)span_to_ms(POLL_INTERVAL_NORMAL));
+                poll(nullptr, 0, (int)span_to_ms(POLL_INTERVAL_NORMAL));
         }
         return fd;
 }
@@ -97,7 +97,7 @@ static void poll_until_change(struct bgp_query *q, const struct monitor_request 
                         return;
                 span rest = span_max(
                         pause, span_multiply(span_between(began, instant_now()), PAUSE_TO_QUERY_TIME_RATIO));
-                bool waits = strchr(q->report.routes, BGP_ROUTE_MISSING) != NULL;
+                bool waits = strchr(q->report.routes, BGP_ROUTE_MISSING) != nullptr;
                 rest = span_min(waits ? rest : span_max(rest, POLL_INTERVAL_NORMAL), BGP_REPORT_INTERVAL);
                 poll(&closed, 1, (int)span_to_ms(rest));
         }

@@ -57,9 +57,9 @@ static const struct {
 } default_urls[PROVIDER_TYPE_COUNT] = {
         [PROVIDER_HETZNER_FLOATING] = {HETZNER_URL, HETZNER_METADATA_URL},
         [PROVIDER_HETZNER_ALIAS] = {HETZNER_URL, HETZNER_METADATA_URL},
-        [PROVIDER_AWS_PRIVATE] = {NULL, AWS_METADATA_URL},
-        [PROVIDER_AWS_ELASTIC] = {NULL, AWS_METADATA_URL},
-        [PROVIDER_AWS_ROUTE] = {NULL, AWS_METADATA_URL},
+        [PROVIDER_AWS_PRIVATE] = {nullptr, AWS_METADATA_URL},
+        [PROVIDER_AWS_ELASTIC] = {nullptr, AWS_METADATA_URL},
+        [PROVIDER_AWS_ROUTE] = {nullptr, AWS_METADATA_URL},
 };
 
 static void copy_optional(char *to, size_t size, const char *text)
@@ -150,7 +150,7 @@ static void finish_request(struct cloud_account *c, const struct cloud_reply *re
         instant now = instant_now();
 
         c->busy = false;
-        c->requester = NULL;
+        c->requester = nullptr;
         cloud_budget_spend(&c->budget, now, c->step.urgent, reply->calls);
         if (reply->result == CLOUD_THROTTLED)
                 cloud_budget_pause_after_throttle(&c->budget, calls, now, span_s(reply->retry_after_s));
@@ -250,7 +250,7 @@ static void on_helper_exit(void *user, int status)
 
 static int start_helper(struct cloud_account *c)
 {
-        char *argv[] = {c->program, NULL}, *environment[] = {NULL};
+        char *argv[] = {c->program, nullptr}, *environment[] = {nullptr};
         struct child_setup setup = {.argv = argv, .environment = environment, .stdin_fd = -1};
 
         stop_helper(c);
@@ -323,7 +323,7 @@ static void send_request(struct cloud_account *c, struct cloud_address *a, struc
 static void send_next_request(struct cloud_account *c)
 {
         instant now = instant_now(), next = INSTANT_NEVER;
-        struct cloud_address *best = NULL;
+        struct cloud_address *best = nullptr;
         struct reconcile_step best_step = {0};
 
         for (struct cloud_address *a = c->first; a; a = a->next) {
@@ -353,7 +353,7 @@ static void on_timer(uv_timer_t *timer)
                 stop_helper(c);
                 cloud_budget_spend(&c->budget, instant_now(), c->step.urgent, 1);
                 c->busy = false;
-                c->requester = NULL;
+                c->requester = nullptr;
         }
         if (c->busy)
                 handle_helper_failure(c, "does not respond", "");
@@ -374,13 +374,13 @@ static struct cloud_account *find_or_add_account(const struct cloud_setup *setup
                 return c;
         c = malloc(sizeof(*c));
         if (!c)
-                return NULL;
+                return nullptr;
         *c = (struct cloud_account){.list = setup->accounts, .next = *setup->accounts};
         const struct supervised_setup helper = {
                 .loop = setup->loop, .on_socket = on_helper_readable, .on_exit = on_helper_exit, .user = c};
         if (supervised_init(&c->helper, &helper) != 0) {
                 free(c);
-                return NULL;
+                return nullptr;
         }
         memcpy(&c->settings, settings, sizeof(*settings));
         uv_timer_init(setup->loop, &c->timer);
@@ -429,9 +429,9 @@ void cloud_address_unregister(struct cloud_address *a)
         if (!c)
                 return;
         LL_DELETE(c->first, a);
-        a->account = NULL;
+        a->account = nullptr;
         if (c->requester == a)
-                c->requester = NULL;
+                c->requester = nullptr;
         if (--c->count == 0)
                 free_account(c);
 }

@@ -93,7 +93,7 @@ int cipher_encrypt_with_nonce(const struct packet_cipher *cipher,
         put_header(&w, cipher->cluster, cipher->key[0].id, nonce);
         assert(!w.failed && w.at == packet + PACKET_HEADER_SIZE);
         crypto_aead_xchacha20poly1305_ietf_encrypt(packet + PACKET_HEADER_SIZE, &sealed, body, n, packet,
-                                                   PACKET_HEADER_SIZE, NULL, nonce, cipher->key[0].key);
+                                                   PACKET_HEADER_SIZE, nullptr, nonce, cipher->key[0].key);
         return (int)(PACKET_HEADER_SIZE + sealed);
 }
 
@@ -141,8 +141,8 @@ enum packet_result cipher_decrypt(const struct packet_cipher *cipher, const uint
                         continue;
                 known = true;
                 if (crypto_aead_xchacha20poly1305_ietf_decrypt(
-                            body, &opened, NULL, packet + PACKET_HEADER_SIZE, n - PACKET_HEADER_SIZE, packet,
-                            PACKET_HEADER_SIZE, nonce, cipher->key[i].key) != 0)
+                            body, &opened, nullptr, packet + PACKET_HEADER_SIZE, n - PACKET_HEADER_SIZE,
+                            packet, PACKET_HEADER_SIZE, nonce, cipher->key[i].key) != 0)
                         continue;
                 *ret_n = (size_t)opened;
                 return PACKET_ACCEPTED;

@@ -63,7 +63,7 @@ void disk_relay_receive(struct medium *m, int node, const uint8_t *bytes, size_t
 {
         struct disk_relay *r = to_disk_relay(m);
 
-        r->hooks.on_packet(r->hooks.user, node, r->link, NULL, bytes, n, received);
+        r->hooks.on_packet(r->hooks.user, node, r->link, nullptr, bytes, n, received);
 }
 
 void disk_relay_set_error(struct medium *m, int error)

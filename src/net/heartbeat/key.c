@@ -108,13 +108,13 @@ static const char *parse_key(const char *line, struct key *ret_key)
         while (isblank((unsigned char)*end))
                 end++;
         ret_key->number = (uint32_t)number;
-        if (sodium_hex2bin(ret_key->secret, sizeof(ret_key->secret), end, strlen(end), NULL, &n, &hex_end) !=
-                    0 ||
+        if (sodium_hex2bin(ret_key->secret, sizeof(ret_key->secret), end, strlen(end), nullptr, &n,
+                           &hex_end) != 0 ||
             n != KEY_BYTES || hex_end[strspn(hex_end, " \t\r")] != '\0')
                 return "expected 64 hexadecimal digits";
         if (sodium_is_zero(ret_key->secret, sizeof(ret_key->secret)))
                 return "the key must not be all zeros";
-        return NULL;
+        return nullptr;
 }
 
 static const char *add_key(struct keyring *keys, const char *line)

@@ -115,7 +115,7 @@ static struct group_report *find_group_report(struct message *m, uint32_t group)
         for (size_t i = 0; i < m->group_count; i++)
                 if (m->group[i].group == group)
                         return &m->group[i];
-        return NULL;
+        return nullptr;
 }
 
 static void packet_decode_group_reports(struct reader *r, struct message *m, bool *good)
@@ -169,17 +169,17 @@ static void packet_decode_frozen_groups(struct reader *r, struct message *m, boo
 
 static void packet_encode_partial_groups(struct writer *w, const struct message *m)
 {
-        uint8_t *content = NULL;
+        uint8_t *content = nullptr;
 
         for (const struct group_report *h = m->group; h < m->group + m->group_count; h++) {
                 if (h->partial == 0 && !h->out_of_service)
                         continue;
-                if (content == NULL)
+                if (content == nullptr)
                         content = writer_begin_field(w, SECTION_PARTIAL);
                 writer_put_u32(w, h->group);
                 writer_put_u8(w, h->out_of_service ? PARTIAL_OUT_OF_SERVICE : h->partial);
         }
-        if (content != NULL)
+        if (content != nullptr)
                 writer_end_part(w, content);
 }
 
@@ -199,18 +199,18 @@ static void packet_decode_partial_groups(struct reader *r, struct message *m, bo
 /* Encodes SECTION_KEPT or SECTION_REPAIRS. */
 static void encode_group_numbers(struct writer *w, const struct message *m, uint8_t tag)
 {
-        uint8_t *content = NULL;
+        uint8_t *content = nullptr;
 
         for (const struct group_report *h = m->group; h < m->group + m->group_count; h++) {
                 uint32_t number = tag == SECTION_KEPT ? h->kept : h->repair;
                 if (number == 0)
                         continue;
-                if (content == NULL)
+                if (content == nullptr)
                         content = writer_begin_field(w, tag);
                 writer_put_u32(w, h->group);
                 writer_put_u32(w, number);
         }
-        if (content != NULL)
+        if (content != nullptr)
                 writer_end_part(w, content);
 }
 
@@ -219,7 +219,7 @@ static void decode_group_numbers(struct reader *r, struct message *m, uint8_t ta
         while (*good && !r->failed && reader_remaining(r) > 0) {
                 struct group_report *h = find_group_report(m, reader_get_u32(r));
                 uint32_t number = reader_get_u32(r);
-                uint32_t *field = !h ? NULL : tag == SECTION_KEPT ? &h->kept : &h->repair;
+                uint32_t *field = !h ? nullptr : tag == SECTION_KEPT ? &h->kept : &h->repair;
                 *good = field && *field == 0 && number != 0;
                 if (*good)
                         *field = number;
@@ -477,14 +477,14 @@ static void encode_replica_reports(struct writer *w, const struct message *m)
 /* Encodes SECTION_SYNC_CANDIDATES, SECTION_WRITE_TIMES or SECTION_LAST_SYNC_SETS. */
 static void encode_replica_details(struct writer *w, const struct message *m, uint8_t tag)
 {
-        uint8_t *content = NULL;
+        uint8_t *content = nullptr;
 
         for (size_t i = 0; i < m->replica_count; i++) {
                 if ((tag == SECTION_SYNC_CANDIDATES ? m->replica[i].candidates
                      : tag == SECTION_WRITE_TIMES   ? m->replica[i].write_ms
                                                     : m->replica[i].last_known.set) == 0)
                         continue;
-                if (content == NULL)
+                if (content == nullptr)
                         content = writer_begin_field(w, tag);
                 writer_put_u32(w, m->replica[i].group);
                 if (tag == SECTION_SYNC_CANDIDATES)
@@ -494,7 +494,7 @@ static void encode_replica_details(struct writer *w, const struct message *m, ui
                 else
                         last_sync_set_put(w, &m->replica[i].last_known);
         }
-        if (content != NULL)
+        if (content != nullptr)
                 writer_end_part(w, content);
 }
 
@@ -920,7 +920,7 @@ const uint8_t *packet_find_piggyback(const uint8_t *body, size_t n, size_t *ret_
         struct reader content;
 
         if (!packet_find_section(body, n, SECTION_PIGGYBACK, &content))
-                return NULL;
+                return nullptr;
         *ret_n = reader_remaining(&content);
         return content.at;
 }

@@ -268,11 +268,11 @@ static void process_received_byte(struct serial_line *l, uint8_t byte, instant r
         switch (frame_reader_feed(l->reader, byte, &n)) {
         case FRAME_INCOMPLETE: break;
         case FRAME_PACKET:
-                hooks->on_packet(hooks->user, l->node, l->link, NULL, l->reader->bytes, n, received);
+                hooks->on_packet(hooks->user, l->node, l->link, nullptr, l->reader->bytes, n, received);
                 break;
         case FRAME_NOISE:
                 if (hooks->on_rejected)
-                        hooks->on_rejected(hooks->user, l->node, l->link, PACKET_NOISE, NULL, received);
+                        hooks->on_rejected(hooks->user, l->node, l->link, PACKET_NOISE, nullptr, received);
                 break;
         }
 }
@@ -341,7 +341,7 @@ static void port_close(struct serial_line *l)
 {
         struct serial_port *p = l->port;
 
-        l->port = NULL;
+        l->port = nullptr;
         uv_close((uv_handle_t *)&p->poll, on_port_closed);
         close(p->fd);
 }
@@ -499,7 +499,7 @@ static struct serial_line *find_line(struct serial_links *s, int node, int link)
                 if (s->line[i].node == node && s->line[i].link == link)
                         return &s->line[i];
         assert(!"a line of ours");
-        return NULL;
+        return nullptr;
 }
 
 static int serial_send(struct medium *m, int node, int link, const uint8_t *bytes, size_t n)

@@ -164,7 +164,7 @@ static enum packet_result decode_and_validate(struct transport *t, int node, int
 static void deliver_piggyback(struct transport *t, int node)
 {
         size_t n;
-        const uint8_t *post = t->hooks.on_piggyback ? packet_find_piggyback(t->body, t->body_n, &n) : NULL;
+        const uint8_t *post = t->hooks.on_piggyback ? packet_find_piggyback(t->body, t->body_n, &n) : nullptr;
 
         if (post)
                 t->hooks.on_piggyback(t->hooks.user, node, post, n);
@@ -322,7 +322,7 @@ struct medium *transport_get_disk_relay(struct transport *t)
         for (size_t i = 0; i < MEDIUM_COUNT; i++)
                 if (medium_types[i] == &medium_disk_relay)
                         return t->medium[i];
-        return NULL;
+        return nullptr;
 }
 
 bool transport_set_keys(struct transport *t, const struct keyring *keys)

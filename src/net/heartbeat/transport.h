@@ -73,8 +73,9 @@ struct transport_link_stats {
 
 /* Opens the links of node `self`. `config` and `keys` are used only during the call. Returns 0 or a negative
  * errno. */
-[[nodiscard]] int transport_new(uv_loop_t *loop, const struct config *config, int self, const struct keyring *keys,
-                  const struct transport_hooks *hooks, struct transport **ret_transport);
+[[nodiscard]] int transport_new(uv_loop_t *loop, const struct config *config, int self,
+                                const struct keyring *keys, const struct transport_hooks *hooks,
+                                struct transport **ret_transport);
 /* Closes the transport. No hook is called afterwards. The event loop must run once more to free all
  * memory. */
 void transport_free(struct transport *t);

@@ -545,7 +545,7 @@ static void link_close(struct udp_link *l)
         for (int i = 0; i < NODES_MAX; i++)
                 if (l->socket[i]) {
                         close_socket(l->socket[i]);
-                        l->socket[i] = NULL;
+                        l->socket[i] = nullptr;
                 }
         l->open = false;
 }
@@ -604,7 +604,7 @@ static void link_init(struct udp_link *l, struct udp_links *u, int index, const 
 
         l->links = u;
         l->index = index;
-        l->used = own != NULL; /* No address: the link is not UDP, or this node is not on it. */
+        l->used = own != nullptr; /* No address: the link is not UDP, or this node is not on it. */
         if (!own)
                 return;
         l->endpoint =

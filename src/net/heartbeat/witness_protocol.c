@@ -114,7 +114,7 @@ int witness_reply_encode(const struct witness_reply *reply, uint8_t *body, size_
         writer_put_u64(&w, (uint64_t)reply->age.us);
         version_put(&w, reply->stored);
         if (reply->document_size)
-                encode_replicated_state(&w, reply->document, reply->document_size, NULL);
+                encode_replicated_state(&w, reply->document, reply->document_size, nullptr);
         if (reply->storage_error) {
                 uint8_t *content = writer_begin_field(&w, FIELD_STORAGE_ERROR);
                 writer_put_u8(&w, reply->storage_error);
@@ -132,7 +132,7 @@ static enum packet_result decode_optional_fields(struct reader *r, struct arbite
                                                  struct version *ret_version, const uint8_t **ret_document,
                                                  size_t *ret_size)
 {
-        *ret_document = NULL;
+        *ret_document = nullptr;
         *ret_size = 0;
         while (!r->failed && reader_remaining(r) > 0) {
                 struct reader content;
@@ -254,5 +254,5 @@ enum packet_result witness_reply_decode(const uint8_t *body, size_t n, struct wi
         reply->age = span_us((int64_t)age);
         reply->storage_error = decode_storage_error(r);
         reply->has_mark = decode_mark(r, &reply->mark);
-        return decode_optional_fields(&r, NULL, NULL, &reply->document, &reply->document_size);
+        return decode_optional_fields(&r, nullptr, nullptr, &reply->document, &reply->document_size);
 }

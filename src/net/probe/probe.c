@@ -44,7 +44,7 @@ static int open_raw_socket(const struct ip *to, int protocol)
         auto_close int fd = socket(to->family, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, protocol);
 
         /* A local address is also the source, so that no rule for the addresses of the nodes applies. */
-        if (fd != -1 && (vrf_bind(fd, vrf_for_destination(to, NULL)) == -1 ||
+        if (fd != -1 && (vrf_bind(fd, vrf_for_destination(to, nullptr)) == -1 ||
                          (probe_is_own_address(to) && bind(fd, (struct sockaddr *)&address, size) == -1) ||
                          connect(fd, (struct sockaddr *)&address, size) == -1))
                 return -1;
@@ -146,15 +146,14 @@ bool probe_ports(const struct ip *to, json_t *ports, bool must_listen, int attem
 
         for (int attempt = 0; holder != -1 && open > 0 && attempt < attempts; attempt++) {
                 open = 0;
-                json_object_foreach(ports, port, admitted)
-                {
+                json_object_foreach (ports, port, admitted) {
                         open += json_is_false(admitted);
                         if (json_is_false(admitted) &&
-                            !send_syn(raw, &from, from_port, to, (uint16_t)strtoul(port, NULL, 10)))
+                            !send_syn(raw, &from, from_port, to, (uint16_t)strtoul(port, nullptr, 10)))
                                 return false;
                 }
                 instant deadline = instant_add(instant_now(), ANSWER_WAIT);
-                for (struct tcphdr tcp; open > 0 && receive(raw, deadline, &tcp, sizeof(tcp), NULL);) {
+                for (struct tcphdr tcp; open > 0 && receive(raw, deadline, &tcp, sizeof(tcp), nullptr);) {
                         char key[8];
                         text_format(key, sizeof(key), "%u", ntohs(tcp.source));
                         if (ntohs(tcp.dest) != from_port || !json_is_false(json_object_get(ports, key)))
@@ -168,11 +167,12 @@ bool probe_ports(const struct ip *to, json_t *ports, bool must_listen, int attem
 
 bool probe_is_own_address(const struct ip *ip)
 {
-        struct ifaddrs *list = NULL;
+        struct ifaddrs *list = nullptr;
         bool found = false;
         struct ip own;
 
-        for (const struct ifaddrs *a = getifaddrs(&list) == 0 ? list : NULL; a && !found; a = a->ifa_next) {
+        for (const struct ifaddrs *a = getifaddrs(&list) == 0 ? list : nullptr; a && !found;
+             a = a->ifa_next) {
                 if (!a->ifa_addr || a->ifa_addr->sa_family != ip->family)
                         continue;
                 (void)ip_from_sockaddr(a->ifa_addr, &own);
@@ -195,7 +195,7 @@ bool probe_ping(const struct ip *to)
         echo.icmp6_id = (uint16_t)randombytes_random();
         echo.icmp6_cksum = checksum(&echo, sizeof(echo));
         if (send(fd, &echo, sizeof(echo), 0) > 0)
-                while (!answered && receive(fd, deadline, &reply, sizeof(reply), NULL))
+                while (!answered && receive(fd, deadline, &reply, sizeof(reply), nullptr))
                         answered = reply.icmp6_type == (is_ipv4 ? ICMP_ECHOREPLY : ICMP6_ECHO_REPLY) &&
                                    reply.icmp6_id == echo.icmp6_id;
         return answered;
@@ -216,7 +216,7 @@ json_t *probe_observe_clients(const struct ip *ip, const json_t *ignored)
         if (fd == -1 || !attach_filter(fd, ip->family, 12, BPF_JSET, TH_SYN | TH_PUSH) ||
             vrf_bind(fd, vrf_for_local_address(ip)) == -1 ||
             bind(fd, (struct sockaddr *)&address, size) == -1)
-                return NULL;
+                return nullptr;
         json_t *new = json_object();
         for (int n = 0; n < TRAFFIC_PACKETS_MAX && receive(fd, deadline, &tcp, sizeof(tcp), &from); n++) {
                 if (ip_equal(&from, ip) || json_object_get(ignored, ip_format(&from, text)))

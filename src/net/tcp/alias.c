@@ -18,12 +18,12 @@ static const struct ifaddrs *find_entry(const struct ifaddrs *all, const struct 
                          : ip_equal(ret_ip, ip))
                         return a;
         }
-        return NULL;
+        return nullptr;
 }
 
 void aliases_find(struct aliases *a, const struct tcp_setup *setup)
 {
-        struct ifaddrs *all = NULL;
+        struct ifaddrs *all = nullptr;
         struct ip own;
 
         a->count = 0;
@@ -31,8 +31,8 @@ void aliases_find(struct aliases *a, const struct tcp_setup *setup)
                 const struct ip *ip = &setup->address[i].ip;
                 if (!setup->address[i].is_translated || (!all && getifaddrs(&all) == -1))
                         continue;
-                const struct ifaddrs *held = find_entry(all, NULL, ip, &own);
-                if (!held || !find_entry(all, held, NULL, &own))
+                const struct ifaddrs *held = find_entry(all, nullptr, ip, &own);
+                if (!held || !find_entry(all, held, nullptr, &own))
                         continue;
                 a->entry[a->count].virtual = connection_pack_address(AF_INET, ip->bytes);
                 a->entry[a->count++].own = connection_pack_address(AF_INET, own.bytes);

@@ -36,7 +36,7 @@ static int attach_filter(int fd, int family, uint16_t port)
 
 static int open_family(const struct tcp_setup *setup, int family, int *ret_fd)
 {
-        const struct ip *own = setup->link_address[setup->self], *last = NULL;
+        const struct ip *own = setup->link_address[setup->self], *last = nullptr;
         const int checksum = UDP_CHECKSUM_OFFSET, fragment = IP_PMTUDISC_DONT;
         struct sockaddr_storage address;
         int count = 0;

@@ -82,17 +82,17 @@ static const struct nlattr *find_attribute(const void *payload, size_t size, uin
 {
         const struct nlattr *attr;
 
-        mnl_attr_for_each_payload(payload, size)
-        {
+        mnl_attr_for_each_payload (payload, size) {
                 if (mnl_attr_get_type(attr) == type)
                         return attr;
         }
-        return NULL;
+        return nullptr;
 }
 
 static const struct nlattr *find_nested(const struct nlattr *nest, uint16_t type)
 {
-        return nest ? find_attribute(mnl_attr_get_payload(nest), mnl_attr_get_payload_len(nest), type) : NULL;
+        return nest ? find_attribute(mnl_attr_get_payload(nest), mnl_attr_get_payload_len(nest), type)
+                    : nullptr;
 }
 
 /* Reads a conntrack tuple as one of packets from the client. Returns false unless its protocol is TCP. */
@@ -161,7 +161,7 @@ static bool scan_conntrack(struct scan *scan)
 /* IPVS prints an IPv4 address as a hexadecimal number. */
 static struct in6_addr parse_ipvs_address(const char *text)
 {
-        uint32_t ipv4 = htonl((uint32_t)strtoul(text, NULL, 16));
+        uint32_t ipv4 = htonl((uint32_t)strtoul(text, nullptr, 16));
         struct in6_addr ipv6;
 
         return inet_pton(AF_INET6, text, &ipv6) == 1 ? ipv6 : connection_pack_address(AF_INET, &ipv4);

@@ -82,8 +82,7 @@ static int find_route(struct segment_sender *s, const struct tcp_packet *p, stru
         if (!ask_kernel(s, m, sizeof(buffer), RTM_NEWROUTE) || route->rtm_type != RTN_UNICAST)
                 return 0;
         *ret_hop = p->to;
-        mnl_attr_for_each(a, m, sizeof(*route))
-        {
+        mnl_attr_for_each (a, m, sizeof(*route)) {
                 const struct rtvia *via = mnl_attr_get_payload(a);
                 if (mnl_attr_get_type(a) == RTA_OIF)
                         ifindex = (int)mnl_attr_get_u32(a);
@@ -114,8 +113,7 @@ static bool find_next_hop(struct segment_sender *s, const struct tcp_packet *p, 
         mnl_attr_put(m, NDA_DST, ip_size(&hop), hop.bytes);
         if (!ask_kernel(s, m, sizeof(buffer), RTM_NEWNEIGH))
                 return false;
-        mnl_attr_for_each(a, m, sizeof(*neighbor))
-        {
+        mnl_attr_for_each (a, m, sizeof(*neighbor)) {
                 if (mnl_attr_get_type(a) != NDA_LLADDR ||
                     mnl_attr_get_payload_len(a) > sizeof(ret_hop->sll_addr))
                         continue;

@@ -62,7 +62,7 @@ struct stream *stream_new(const struct stream_setup *setup)
         struct stream *s = calloc(1, sizeof(*s));
 
         if (!s)
-                return NULL;
+                return nullptr;
         s->setup = *setup;
         s->out.session = random_id();
         s->in.token = random_id();
@@ -167,7 +167,7 @@ void stream_resume(struct stream *s, instant now)
 instant stream_flush(struct stream *s, instant now)
 {
         if (s->in.must_ack)
-                send_message(s, &(struct header){MESSAGE_ACK, s->in.session, 0, s->in.next}, NULL, false);
+                send_message(s, &(struct header){MESSAGE_ACK, s->in.session, 0, s->in.next}, nullptr, false);
         s->in.must_ack = false;
         if (s->out.acked == s->out.next) {
                 restart_timeout(s, now);
@@ -267,9 +267,9 @@ static void accept_session(struct stream *s, uint64_t session)
 /* Only the used slots may take memory. calloc() would clear the whole of a block that it reuses. */
 static struct connection *allocate_list(void)
 {
-        void *list = mmap(NULL, LIST_SIZE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+        void *list = mmap(nullptr, LIST_SIZE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 
-        return list == MAP_FAILED ? NULL : list;
+        return list == MAP_FAILED ? nullptr : list;
 }
 
 static void handle_changes(struct stream *s, const struct header *h, struct reader *r)
@@ -279,7 +279,7 @@ static void handle_changes(struct stream *s, const struct header *h, struct read
         if (h->session != s->in.session && h->token == s->in.token)
                 accept_session(s, h->session);
         if (h->session != s->in.session) {
-                send_message(s, &(struct header){MESSAGE_ACK, h->session, s->in.token, 0}, NULL, false);
+                send_message(s, &(struct header){MESSAGE_ACK, h->session, s->in.token, 0}, nullptr, false);
                 return;
         }
         s->in.must_ack = true;

@@ -56,13 +56,13 @@ struct table_entry *table_find(struct table *t, const struct connection *id)
 {
         uint32_t link = *find_link(t, id);
 
-        return link ? &t->entry[link - 1] : NULL;
+        return link ? &t->entry[link - 1] : nullptr;
 }
 
 struct table_entry *table_add(struct table *t, const struct connection *id, int group)
 {
         if (t->count == TCP_CONNECTIONS_MAX)
-                return NULL;
+                return nullptr;
         /* The slot that was freed last is used first, so that short connections change few slots. */
         uint32_t slot = t->first_free ? t->first_free - 1 : t->used++, *bucket = find_bucket(t, id);
         struct table_entry *e = &t->entry[slot];

@@ -35,7 +35,7 @@ int tap_open(struct tap *t, const struct tcp_setup *setup)
         if (t->fd == -1 || setsockopt(t->fd, SOL_PACKET, PACKET_VERSION, &version, sizeof(version)) == -1 ||
             setsockopt(t->fd, SOL_PACKET, PACKET_RX_RING, &ring, sizeof(ring)) == -1)
                 return -errno;
-        t->ring = mmap(NULL, (size_t)BLOCKS * BLOCK_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED, t->fd, 0);
+        t->ring = mmap(nullptr, (size_t)BLOCKS * BLOCK_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED, t->fd, 0);
         return t->ring == MAP_FAILED ? -errno : 0;
 }
 

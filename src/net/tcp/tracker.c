@@ -74,7 +74,7 @@ static void mark_changed(struct tracker *t, const struct table_entry *e, uint64_
 static struct table_entry *add_entry(struct tracker *t, const struct connection *id, int group)
 {
         if (IN6_ARE_ADDR_EQUAL(&id->local, &id->peer))
-                return NULL;
+                return nullptr;
         struct table_entry *e = table_add(t->table, id, group);
 
         if (e)
@@ -116,7 +116,7 @@ static bool take_over(void *user, int node, const struct connection *id, bool is
                 return true;
         if (is_keeper(t, group, node) || (!is_orphan && !t->group[group].is_ready))
                 return false;
-        struct table_entry *e = table_find(t->table, id) ? NULL : add_entry(t, id, group);
+        struct table_entry *e = table_find(t->table, id) ? nullptr : add_entry(t, id, group);
         if (e && t->group[group].is_ready)
                 suspect(t, e);
         return true;
@@ -127,7 +127,8 @@ static void review_lists(struct tracker *t)
 {
         for (int node = 0; node < NODES_MAX; node++) {
                 uint32_t count = 0;
-                struct connection *list = t->stream[node] ? stream_get_list(t->stream[node], &count) : NULL;
+                struct connection *list =
+                        t->stream[node] ? stream_get_list(t->stream[node], &count) : nullptr;
                 for (uint32_t slot = 0; slot < count; slot++) {
                         int group = find_group(t, &list[slot]);
                         int owner = group < 0 ? -1 : t->state.group[group].settled_on;
@@ -326,7 +327,7 @@ static bool spare_kept_connections(struct tracker *t)
                 has_lists &= count > 0;
                 for (uint32_t slot = 0; slot < count; slot++) {
                         struct table_entry *e =
-                                list[slot].local_port ? table_find(t->table, &list[slot]) : NULL;
+                                list[slot].local_port ? table_find(t->table, &list[slot]) : nullptr;
                         if (e && (e->state != ENTRY_OPEN || instant_before(e->at, t->now)) &&
                             is_keeper(t, e->group, node))
                                 remove_entry(t, e);

@@ -24,7 +24,7 @@ struct disk_device {
 /* Opens the disk, read-only unless `write` is set. Returns 0, or a negative errno with an explanation in
  * `why`. */
 [[nodiscard]] int disk_device_open(struct disk_device *device, const char *path, bool write,
-                     char why[static DISK_ERROR_SIZE]);
+                                   char why[static DISK_ERROR_SIZE]);
 void disk_device_close(struct disk_device *device);
 
 /* disk_device_read() and disk_device_write() transfer exactly `n` bytes at offset `at`. `n` and `at` must be
@@ -36,18 +36,19 @@ int disk_device_write(const struct disk_device *device, uint64_t at, const uint8
 /* Reads the header and verifies that the disk belongs to `cluster` and has room for `node_count` nodes.
  * Returns 0 if so, -EINVAL if not, or another negative errno if the read fails. On error, `why` explains the
  * problem and the remedy. */
-[[nodiscard]] int disk_device_verify_header(const struct disk_device *device, const char *cluster, uint8_t node_count,
-                              struct disk_header *ret_header, char why[static DISK_ERROR_SIZE]);
+[[nodiscard]] int disk_device_verify_header(const struct disk_device *device, const char *cluster,
+                                            uint8_t node_count, struct disk_header *ret_header,
+                                            char why[static DISK_ERROR_SIZE]);
 
 /* Reads a consistent snapshot of the two vote records that `node` writes alternately. `bytes` must hold 2 *
  * DISK_RECORD_SIZE bytes, and `ret_n` receives the two lengths. Returns 0 or a negative errno, which is
  * -EAGAIN if the records kept changing during the reads. */
-[[nodiscard]] int disk_device_read_records(const struct disk_device *device, const struct disk_header *h, uint8_t node,
-                             uint8_t *bytes, size_t ret_n[static 2]);
+[[nodiscard]] int disk_device_read_records(const struct disk_device *device, const struct disk_header *h,
+                                           uint8_t node, uint8_t *bytes, size_t ret_n[static 2]);
 /* Reads the message from node `from` to node `to`, and stores its length in `ret_n`. Returns 0 or a negative
  * errno. */
-[[nodiscard]] int disk_device_read_message(const struct disk_device *device, uint8_t from, uint8_t to, uint8_t *bytes,
-                             size_t *ret_n);
+[[nodiscard]] int disk_device_read_message(const struct disk_device *device, uint8_t from, uint8_t to,
+                                           uint8_t *bytes, size_t *ret_n);
 
 /* Checks whether initializing the device as an arbiter disk would destroy other data. Returns true if the
  * device contains such data or cannot be read, and describes the finding in `what` (for example "an XFS file

@@ -115,8 +115,8 @@ static void on_helper_exit(void *user, int status)
 static int spawn_helper(struct disk *d)
 {
         char nodes[8], self[8];
-        char *argv[] = {d->program, d->device, d->lock, d->cluster, nodes, self, NULL};
-        char *environment[] = {NULL};
+        char *argv[] = {d->program, d->device, d->lock, d->cluster, nodes, self, nullptr};
+        char *environment[] = {nullptr};
         struct child_setup setup = {.argv = argv, .environment = environment, .stdin_fd = d->memory_fd};
 
         snprintf(nodes, sizeof(nodes), "%u", d->setup.node_count);
@@ -152,7 +152,7 @@ static void start_helper(void *user)
 
 static size_t record_encode(struct disk *d, struct disk_record *r)
 {
-        r->written = (uint64_t)time(NULL);
+        r->written = (uint64_t)time(nullptr);
         return disk_record_encode(r, d->shared->header.uuid, &d->setup.keys, d->shared->write);
 }
 
@@ -420,7 +420,7 @@ static int allocate_resources(struct disk *d, uv_loop_t *loop)
         d->memory_fd = memfd_create("haven-disk", MFD_CLOEXEC);
         if (d->memory_fd == -1 || ftruncate(d->memory_fd, sizeof(*d->shared)) == -1)
                 return -errno;
-        d->shared = mmap(NULL, sizeof(*d->shared), PROT_READ | PROT_WRITE, MAP_SHARED, d->memory_fd, 0);
+        d->shared = mmap(nullptr, sizeof(*d->shared), PROT_READ | PROT_WRITE, MAP_SHARED, d->memory_fd, 0);
         if (d->shared == MAP_FAILED)
                 return -errno;
         d->timer = loop_timer_new(loop, on_timer, d);

@@ -115,7 +115,7 @@ void disk_header_encode(const struct disk_header *h, uint8_t block[static DISK_B
         writer_put_u64(&w, h->made);
         writer_put_text(&w, h->cluster);
         assert(!w.failed);
-        compute_digest(block, DISK_BLOCK_SIZE, HEADER_CHECKSUM_OFFSET, CHECKSUM_SIZE, NULL,
+        compute_digest(block, DISK_BLOCK_SIZE, HEADER_CHECKSUM_OFFSET, CHECKSUM_SIZE, nullptr,
                        block + HEADER_CHECKSUM_OFFSET);
 }
 
@@ -132,7 +132,7 @@ enum disk_decode_result disk_header_decode(const uint8_t block[static DISK_BLOCK
                 return DISK_FOREIGN_DATA;
         if (reader_get_u16(&r) != DISK_VERSION)
                 return DISK_NEWER_FORMAT;
-        if (!is_digest_valid(block, DISK_BLOCK_SIZE, HEADER_CHECKSUM_OFFSET, CHECKSUM_SIZE, NULL))
+        if (!is_digest_valid(block, DISK_BLOCK_SIZE, HEADER_CHECKSUM_OFFSET, CHECKSUM_SIZE, nullptr))
                 return DISK_TORN_WRITE;
         memcpy(h.uuid, reader_get_bytes(&r, DISK_UUID_SIZE), DISK_UUID_SIZE);
         h.node_count = reader_get_u8(&r);
@@ -174,7 +174,8 @@ size_t disk_record_encode(const struct disk_record *r, const uint8_t uuid[static
         if (keys->count)
                 compute_digest(bytes, n, RECORD_TAG_OFFSET, AUTH_TAG_SIZE, keys->key[0],
                                bytes + RECORD_TAG_OFFSET);
-        compute_digest(bytes, n, RECORD_CHECKSUM_OFFSET, CHECKSUM_SIZE, NULL, bytes + RECORD_CHECKSUM_OFFSET);
+        compute_digest(bytes, n, RECORD_CHECKSUM_OFFSET, CHECKSUM_SIZE, nullptr,
+                       bytes + RECORD_CHECKSUM_OFFSET);
         return n;
 }
 
@@ -239,7 +240,7 @@ enum disk_decode_result disk_record_decode(const uint8_t *bytes, size_t n,
                 return DISK_NEWER_FORMAT;
         record.document_n = reader_get_u16(&r);
         if (round_up_to_blocks(DISK_RECORD_HEADER_SIZE + (size_t)record.document_n) != n ||
-            !is_digest_valid(bytes, n, RECORD_CHECKSUM_OFFSET, CHECKSUM_SIZE, NULL))
+            !is_digest_valid(bytes, n, RECORD_CHECKSUM_OFFSET, CHECKSUM_SIZE, nullptr))
                 return DISK_TORN_WRITE;
         record.node = reader_get_u8(&r);
         const uint8_t *of = reader_get_bytes(&r, DISK_UUID_SIZE);
@@ -299,7 +300,7 @@ size_t disk_message_encode(uint64_t number, const uint8_t uuid[static DISK_UUID_
         writer_put_bytes(&w, uuid, DISK_UUID_SIZE);
         assert(!w.failed);
         memcpy(bytes + DISK_MESSAGE_HEADER_SIZE, packet, n);
-        compute_digest(bytes, length, MESSAGE_CHECKSUM_OFFSET, CHECKSUM_SIZE, NULL,
+        compute_digest(bytes, length, MESSAGE_CHECKSUM_OFFSET, CHECKSUM_SIZE, nullptr,
                        bytes + MESSAGE_CHECKSUM_OFFSET);
         return length;
 }
@@ -326,7 +327,7 @@ enum disk_decode_result disk_message_decode(const uint8_t *bytes, size_t n,
         size_t length = reader_get_u16(&r);
         uint64_t number = reader_get_u64(&r);
         if (round_up_to_blocks(DISK_MESSAGE_HEADER_SIZE + length) != n ||
-            !is_digest_valid(bytes, n, MESSAGE_CHECKSUM_OFFSET, CHECKSUM_SIZE, NULL))
+            !is_digest_valid(bytes, n, MESSAGE_CHECKSUM_OFFSET, CHECKSUM_SIZE, nullptr))
                 return DISK_TORN_WRITE;
         if (memcmp(reader_get_bytes(&r, DISK_UUID_SIZE), uuid, DISK_UUID_SIZE) != 0)
                 return DISK_FOREIGN_DATA;

@@ -36,7 +36,7 @@
 #define DISK_SCRATCH_OFFSET       DISK_BLOCK_SIZE /* A block for test writes, which is never read. */
 #define DISK_NODE_AREAS_OFFSET    (16 * DISK_BLOCK_SIZE)
 #define DISK_NODE_AREA_SIZE       (2 * DISK_RECORD_SIZE + DISK_NODES_MAX * DISK_MESSAGE_SIZE)
-#define DISK_REQUIRED_SIZE(nodes) ((uint64_t)DISK_NODE_AREAS_OFFSET + (uint64_t)(nodes)*DISK_NODE_AREA_SIZE)
+#define DISK_REQUIRED_SIZE(nodes) ((uint64_t)DISK_NODE_AREAS_OFFSET + (uint64_t)(nodes) * DISK_NODE_AREA_SIZE)
 #define DISK_KEY_SIZE             32
 #define DISK_KEYS_MAX             2
 

@@ -175,7 +175,7 @@ int main(int argc, char **argv)
         close_range(DISK_IPC_SOCKET_FD + 1, ~0U, 0);
         d.node_count = (uint8_t)atoi(argv[4]);
         d.self = (uint8_t)atoi(argv[5]);
-        d.x = mmap(NULL, sizeof(*d.x), PROT_READ | PROT_WRITE, MAP_SHARED, DISK_IPC_MEMORY_FD, 0);
+        d.x = mmap(nullptr, sizeof(*d.x), PROT_READ | PROT_WRITE, MAP_SHARED, DISK_IPC_MEMORY_FD, 0);
         if (d.x == MAP_FAILED || d.node_count > DISK_NODES_MAX || d.self >= d.node_count) {
                 log_error("disk: initialization failed: %s", strerror(errno));
                 return 1;

@@ -40,7 +40,7 @@ void disk_voter_set_slot_count(struct disk_voter *v, uint8_t slots)
 void disk_voter_submit_request(struct disk_voter *v, const struct arbiter_request *question)
 {
         v->request = *question;
-        v->request.document = NULL;
+        v->request.document = nullptr;
         v->request_document_n = 0;
         if (!question->document)
                 return;
@@ -235,7 +235,7 @@ static const char *find_denial_reason(const struct disk_voter *v, const struct a
                 return "another node is also a candidate for cluster leader, or a later election has begun";
         if (request->type != ARBITER_RENEW && version_compare(v->newest, request->newest) > 0)
                 return "the arbiter disk holds newer information about the cluster than this node has";
-        return NULL;
+        return nullptr;
 }
 
 /* Returns true if this node's record already holds a ballot or a renewal for `term`. */

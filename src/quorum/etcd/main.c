@@ -87,7 +87,7 @@ static int64_t get_int64_member(const json_t *object, const char *name)
 {
         const char *text = json_string_value(json_object_get(object, name));
 
-        return text ? strtoll(text, NULL, 10) : json_get_integer(object, name);
+        return text ? strtoll(text, nullptr, 10) : json_get_integer(object, name);
 }
 
 /* Writes the current endpoint, without its password, to reply.text. Returns the length. */
@@ -150,8 +150,7 @@ static int parse_range_response(struct etcd_client *client, const json_t *range)
         size_t i, n = 0;
 
         client->key[0].revision = client->key[1].revision = 0;
-        json_array_foreach(json_object_get(range, "kvs"), i, kv)
-        {
+        json_array_foreach (json_object_get(range, "kvs"), i, kv) {
                 parse_key_value(&client->key[0], kv);
                 parse_key_value(&client->key[1], kv);
         }
@@ -159,9 +158,9 @@ static int parse_range_response(struct etcd_client *client, const json_t *range)
         client->reply.quiet = client->key[0].revision == 0 && client->key[1].revision != 0;
         const struct etcd_key *k = &client->key[client->reply.quiet];
         if (k->revision < 0 ||
-            (k->revision &&
-             sodium_base642bin(client->reply.bytes, sizeof(client->reply.bytes), k->value64,
-                               strlen(k->value64), NULL, &n, NULL, sodium_base64_VARIANT_ORIGINAL) != 0))
+            (k->revision && sodium_base642bin(client->reply.bytes, sizeof(client->reply.bytes), k->value64,
+                                              strlen(k->value64), nullptr, &n, nullptr,
+                                              sodium_base64_VARIANT_ORIGINAL) != 0))
                 return reject_response(client);
         client->reply.n = (uint32_t)n;
         client->reply.revision = client->seen_revision = k->revision;
@@ -282,15 +281,15 @@ static json_t *post_json(struct etcd_client *client, const char *path, const cha
         CURLcode code = curl_easy_perform(client->curl);
         if (code != CURLE_OK) {
                 set_reply_error(client, curl_easy_strerror(code));
-                return NULL;
+                return nullptr;
         }
         curl_easy_getinfo(client->curl, CURLINFO_RESPONSE_CODE, &status);
-        json_t *json = json_loadb(client->response, client->response_size, 0, NULL);
+        json_t *json = json_loadb(client->response, client->response_size, 0, nullptr);
         if (status == 200 && json_is_object(json))
                 return json;
         report_etcd_error(client, json, status);
         json_decref(json);
-        return NULL;
+        return nullptr;
 }
 
 /* Checks whether etcd is full (NOSPACE alarm), and returns an error if it is. The check is made only for
@@ -304,17 +303,17 @@ static int check_nospace_alarm(struct etcd_client *client, long timeout_ms)
         bool full = false;
 
         if (client->request.op != ETCD_PROBE ||
-            time(NULL) - client->alarm_checked_at < ALARM_CHECK_INTERVAL_S)
+            time(nullptr) - client->alarm_checked_at < ALARM_CHECK_INTERVAL_S)
                 return 0;
         json_auto_t *json = post_json(client, "maintenance/status", "{}", timeout_ms);
-        json_array_foreach(json_object_get(json, "errors"), i, error) full |=
-                json_is_string(error) && strstr(json_string_value(error), "NOSPACE");
+        json_array_foreach (json_object_get(json, "errors"), i, error)
+                full |= json_is_string(error) && strstr(json_string_value(error), "NOSPACE");
         client->reply.full |= full;
         if (full)
                 return set_reply_error(
                         client,
                         "etcd is full (alarm NOSPACE) and cannot vote; compact and defragment etcd, then run 'etcdctl alarm disarm'");
-        client->alarm_checked_at = time(NULL);
+        client->alarm_checked_at = time(nullptr);
         return 0;
 }
 
@@ -337,7 +336,7 @@ static void perform_request(struct etcd_client *client)
         client->swapping = (client->request.op == ETCD_SWAP || client->request.op == ETCD_SWAP_QUIET) &&
                            client->request.revision == client->seen_revision;
         json_t *json = build_request(client);
-        char *body = json ? json_dumps(json, JSON_COMPACT) : NULL;
+        char *body = json ? json_dumps(json, JSON_COMPACT) : nullptr;
         int error = body ? 0 : -ENOMEM;
 
         json_decref(json);
@@ -413,7 +412,7 @@ int main(int argc, char **argv)
                 return 1;
         curl_global_init(CURL_GLOBAL_DEFAULT);
         a->curl = curl_easy_init();
-        a->require_leader = curl_slist_append(NULL, "Grpc-Metadata-hasleader: true");
+        a->require_leader = curl_slist_append(nullptr, "Grpc-Metadata-hasleader: true");
         int error = a->curl ? sandbox_enter_urgent() : -ENOMEM;
         if (error) {
                 char cause[PRIVILEGE_TEXT_SIZE];

@@ -151,7 +151,7 @@ static bool configure_scsi_reservations(struct fence_agent *a, const struct conf
         const char *tool = config_pair_value(f->option, mpath ? "mpathpersist_path" : "sg_persist_path");
         char generated[UNFENCE_KEY_SIZE];
         const char *key =
-                config_pair_value(f->option, "key") ? NULL : config_reservation_key(c, f, node, generated);
+                config_pair_value(f->option, "key") ? nullptr : config_reservation_key(c, f, node, generated);
 
         if (!tool)
                 tool = mpath ? "mpathpersist" : "sg_persist";
@@ -264,7 +264,7 @@ struct stonith_call {
 
 /* Without these variables, stonith and the plugins log only to syslog. */
 static char *const log_to_stderr[] = {"HA_LOGD=no", "HA_LOGFACILITY=none", "HA_LOGFILE=/dev/stderr",
-                                      "HA_logfile=/dev/stderr", NULL};
+                                      "HA_logfile=/dev/stderr", nullptr};
 
 static void make_stonith_arguments(const struct fence_agent *a, enum fence_agent_action action,
                                    char **argument)
@@ -279,7 +279,7 @@ static void make_stonith_arguments(const struct fence_agent *a, enum fence_agent
         } else {
                 *argument++ = action == AGENT_LIST ? "-l" : "-S";
         }
-        *argument = NULL;
+        *argument = nullptr;
 }
 
 /* Builds the arguments and the environment for running stonith(8). `base` is the environment that every fence
@@ -287,7 +287,7 @@ static void make_stonith_arguments(const struct fence_agent *a, enum fence_agent
 static int stonith_build_call(const struct fence_agent *a, enum fence_agent_action action, char *const *base,
                               struct stonith_call *ret_call)
 {
-        char **variable = ret_call->environment, *rest = NULL;
+        char **variable = ret_call->environment, *rest = nullptr;
 
         make_stonith_arguments(a, action, ret_call->argument);
         while (*base)
@@ -295,12 +295,13 @@ static int stonith_build_call(const struct fence_agent *a, enum fence_agent_acti
         for (char *const *v = log_to_stderr; *v; v++)
                 *variable++ = *v;
         text_copy(ret_call->text, sizeof(ret_call->text), a->input);
-        for (char *line = strtok_r(ret_call->text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest)) {
+        for (char *line = strtok_r(ret_call->text, "\n", &rest); line;
+             line = strtok_r(nullptr, "\n", &rest)) {
                 if (variable == ret_call->environment + STONITH_VARIABLES_MAX)
                         return -E2BIG;
                 *variable++ = line;
         }
-        *variable = NULL;
+        *variable = nullptr;
         return 0;
 }
 
@@ -312,7 +313,7 @@ static const char *stonith_find_error(const char *output)
         const char *at = error && (!critical || error < critical) ? error : critical;
 
         if (!at)
-                return NULL;
+                return nullptr;
         at = strchr(at, ' ') + 1;
         /* Skip the timestamp that external plugins put before the message, as in "+Dec 27 20:58:25 ". */
         if (at[0] == '+' && strcspn(at, "\n") > strlen("+Mmm dd hh:mm:ss "))
@@ -398,8 +399,8 @@ static void finish_list_call(struct fence_agent_call *call)
 static void extract_error_message(const struct fence_agent_call *call,
                                   char cause[static FENCE_AGENT_TEXT_SIZE])
 {
-        char *output = call->agent->plugin[0] ? read_output(call) : NULL;
-        const char *error = output ? stonith_find_error(output) : NULL;
+        char *output = call->agent->plugin[0] ? read_output(call) : nullptr;
+        const char *error = output ? stonith_find_error(output) : nullptr;
 
         if (error)
                 text_format(cause, FENCE_AGENT_TEXT_SIZE, "%.*s", (int)strcspn(error, "\n"), error);
@@ -428,7 +429,7 @@ static void on_exit_status(void *user, int status)
         char message[FENCE_AGENT_TEXT_SIZE], how[CHILD_STATUS_TEXT_SIZE], text[FENCE_AGENT_TEXT_SIZE];
         enum fence_agent_result result = AGENT_FAILED;
 
-        call->child = NULL;
+        call->child = nullptr;
         if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
                 result = AGENT_DONE;
         else if (WIFEXITED(status) && WEXITSTATUS(status) == EXIT_STATUS_NODE_OFF &&
@@ -454,7 +455,7 @@ static void on_timeout(uv_timer_t *timer)
         char text[FENCE_AGENT_TEXT_SIZE], time[SPAN_TEXT_SIZE];
 
         child_abandon_and_kill(call->child, 0);
-        call->child = NULL;
+        call->child = nullptr;
         snprintf(text, sizeof(text), "the agent timed out after %s", span_format(call->agent->timeout, time));
         finish_call(call, AGENT_FAILED, text);
 }
@@ -517,16 +518,16 @@ static int spawn_agent(struct fence_agent_call *call, uv_loop_t *loop, int input
 {
         const struct fence_agent *a = call->agent;
         char *const environment[] = {CHILD_PATH_VARIABLE, "LC_ALL=C",
-                                     a->readiness_check ? "HAVEN_READINESS_CHECK=1" : NULL, NULL};
+                                     a->readiness_check ? "HAVEN_READINESS_CHECK=1" : nullptr, nullptr};
         struct stonith_call legacy;
 
         if (call->action == AGENT_VERIFY_RESERVATION)
                 return spawn_as_agent_user(call, loop, input, "/bin/sh",
                                            (char *[]){"-c", (char *)verify_reservation_script,
-                                                      (char *)a->reservation_tool, (char *)a->disks, NULL},
+                                                      (char *)a->reservation_tool, (char *)a->disks, nullptr},
                                            environment);
         if (!a->plugin[0])
-                return spawn_as_agent_user(call, loop, input, a->cache_key.program, (char *[]){NULL},
+                return spawn_as_agent_user(call, loop, input, a->cache_key.program, (char *[]){nullptr},
                                            environment);
         /* A plugin reopens /dev/stderr for its log, so O_APPEND is needed to keep the writers from
          * overwriting each other. */
@@ -567,9 +568,9 @@ int fence_agent_start(uv_loop_t *loop, const struct fence_agent *a, enum fence_a
 
 void fence_agent_cancel(struct fence_agent_call *call)
 {
-        call->on_end = NULL;
+        call->on_end = nullptr;
         if (call->child)
                 child_abandon_and_kill(call->child, 0);
-        call->child = NULL;
+        call->child = nullptr;
         uv_close((uv_handle_t *)&call->timer, on_closed);
 }

@@ -76,12 +76,12 @@ void fence_agent_cache_key(const struct config_fence *f, const struct fencer_pil
  * user, which fence_agent_add_credentials() adds. `pill` is NULL if this node cannot write poison pills.
  * Returns 0, or a negative errno with the error and its remedy in `text`. */
 [[nodiscard]] int fence_agent_prepare(const struct config *c, const struct config_fence *f, int node,
-                        const struct fencer_pill_params *pill, struct fence_agent *ret_agent,
-                        char text[static FENCE_AGENT_TEXT_SIZE]);
+                                      const struct fencer_pill_params *pill, struct fence_agent *ret_agent,
+                                      char text[static FENCE_AGENT_TEXT_SIZE]);
 /* Adds the password and the user to a prepared agent. `known` is the result of fence_cache_find(), and may be
  * NULL. Returns 0, or a negative errno with a message in `text`. */
 [[nodiscard]] int fence_agent_add_credentials(struct fence_agent *a, const struct fence_cache_entry *known,
-                                char text[static FENCE_AGENT_TEXT_SIZE]);
+                                              char text[static FENCE_AGENT_TEXT_SIZE]);
 void fence_agent_wipe(struct fence_agent *a);
 
 /* Called in the event loop when the fence agent has exited or timed out. `text` describes how the agent
@@ -91,7 +91,8 @@ typedef void fence_agent_done_fn(void *user, enum fence_agent_result result, con
 struct fence_agent_call;
 /* Starts the fence agent with the given action. `a` must stay valid until the call has ended. Returns 0, or a
  * negative errno; `on_end` is not called after an error. */
-[[nodiscard]] int fence_agent_start(uv_loop_t *loop, const struct fence_agent *a, enum fence_agent_action action,
-                      fence_agent_done_fn *on_end, void *user, struct fence_agent_call **ret_call);
+[[nodiscard]] int fence_agent_start(uv_loop_t *loop, const struct fence_agent *a,
+                                    enum fence_agent_action action, fence_agent_done_fn *on_end, void *user,
+                                    struct fence_agent_call **ret_call);
 /* Kills the agent and frees the call, without calling `on_end`. */
 void fence_agent_cancel(struct fence_agent_call *call);

@@ -81,7 +81,7 @@ static int read_password(struct fence_cache_entry *entry)
 static int look_up_agent_user(struct fence_cache_entry *k)
 {
         char buffer[4096];
-        struct passwd entry, *user = NULL;
+        struct passwd entry, *user = nullptr;
         int error = getpwnam_r(k->key.user, &entry, buffer, sizeof(buffer), &user);
 
         if (user) {
@@ -162,7 +162,7 @@ static int start_refresh(struct fence_cache *cache)
                 return error;
         }
         r->list = cache->pending;
-        cache->pending = NULL;
+        cache->pending = nullptr;
         cache->refresh = r;
         worker_request_run(r->worker);
         return 0;
@@ -187,8 +187,8 @@ static void on_refresh_done(void *user)
         struct fence_cache *cache = r->cache;
 
         replace_entries(cache, r->list);
-        r->list = NULL;
-        cache->refresh = NULL;
+        r->list = nullptr;
+        cache->refresh = nullptr;
         worker_abandon(r->worker, free_refresh_job);
         if (!cache->pending || start_refresh(cache) != 0)
                 cache->on_updated(cache->user);
@@ -237,5 +237,5 @@ const struct fence_cache_entry *fence_cache_find(const struct fence_cache *cache
         for (size_t i = 0; cache->current && i < cache->current->count; i++)
                 if (memcmp(&cache->current->entry[i].key, needs, sizeof(*needs)) == 0)
                         return &cache->current->entry[i];
-        return NULL;
+        return nullptr;
 }

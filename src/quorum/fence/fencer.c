@@ -91,7 +91,7 @@ static void on_closed(uv_handle_t *handle)
 
 static void finish_job(struct fence_job *j)
 {
-        j->fencer->job[j->node] = NULL;
+        j->fencer->job[j->node] = nullptr;
         for (size_t i = 0; i < j->count; i++)
                 if (j->device[i].call)
                         fence_agent_cancel(j->device[i].call);
@@ -404,7 +404,7 @@ static void on_call_end(void *user, enum fence_agent_result result, const char *
 {
         struct fence_device *d = user;
 
-        d->call = NULL;
+        d->call = nullptr;
         d->result = result;
         text_copy(d->text, sizeof(d->text), text);
         if (--d->job->running_agent_count == 0)
@@ -483,7 +483,7 @@ static void on_cache_updated(void *user)
  * If no memory or thread is available, the cached values stay in use. */
 static void refresh_cache(struct fencer *f, const struct config *c)
 {
-        const struct fencer_pill_params *pill = f->has_pill ? &f->pill : NULL;
+        const struct fencer_pill_params *pill = f->has_pill ? &f->pill : nullptr;
         struct fence_cache_key *needs = calloc(c->fence_count + 1, sizeof(*needs));
 
         f->cached_config = c;
@@ -524,11 +524,11 @@ int fencer_new(uv_loop_t *loop, fencer_done_fn *on_end, void *user, struct fence
 void fencer_report_problems(struct fencer *f, struct fence_prober_input view, const struct problem_sink *to)
 {
         for (size_t i = 0; i < NODES_MAX; i++)
-                view.fencing |= f->job[i] != NULL;
+                view.fencing |= f->job[i] != nullptr;
         if (f->recheck != to->recheck_generation && view.config->fence_count)
                 refresh_cache(f, view.config);
         f->recheck = to->recheck_generation;
-        fence_prober_run(f->prober, &view, f->has_pill ? &f->pill : NULL, to);
+        fence_prober_run(f->prober, &view, f->has_pill ? &f->pill : nullptr, to);
 }
 
 const struct fence_cache *fencer_get_cache(const struct fencer *f)
@@ -554,7 +554,7 @@ const char *fencer_get_outcome_text(const struct fencer *f, int node)
 
 void fencer_clear_outcome(struct fencer *f, int node)
 {
-        f->outcome[node] = NULL;
+        f->outcome[node] = nullptr;
 }
 
 void fencer_free(struct fencer *f)
@@ -572,7 +572,7 @@ void fencer_free(struct fencer *f)
 
 static bool device_controls_node(const struct config_fence *f, int node)
 {
-        return memchr(f->node, node, f->node_count) != NULL;
+        return memchr(f->node, node, f->node_count) != nullptr;
 }
 
 int fencer_fence_node(struct fencer *f, const struct config *c, int node)
@@ -604,14 +604,14 @@ int fencer_fence_node(struct fencer *f, const struct config *c, int node)
                         continue;
                 struct fence_device *d = &j->device[j->count++];
                 d->job = j;
-                d->prepared = fence_agent_prepare(c, &c->fence[i], node, f->has_pill ? &f->pill : NULL,
+                d->prepared = fence_agent_prepare(c, &c->fence[i], node, f->has_pill ? &f->pill : nullptr,
                                                   &d->agent, d->text) == 0;
         }
         (void)advance_to_next_fencing_level(j);
         uv_timer_init(f->loop, &j->timer);
         j->timer.data = j;
         f->job[node] = j;
-        f->outcome[node] = NULL;
+        f->outcome[node] = nullptr;
         j->requested_at = instant_now();
         j->awaiting_cache = true;
         uv_timer_start(&j->timer, on_cache_timeout, CREDENTIAL_REFRESH_WAIT_MS, CREDENTIAL_REFRESH_WAIT_MS);

@@ -19,7 +19,7 @@ static const char *get_attribute(const char *at, const char *name, char value[st
                 size_t n = strcspn(at, "=>" WHITESPACE);
                 const char *quote = at + n + strspn(at + n, "=" WHITESPACE);
                 const char *end =
-                        n > 0 && (*quote == '"' || *quote == '\'') ? strchr(quote + 1, *quote) : NULL;
+                        n > 0 && (*quote == '"' || *quote == '\'') ? strchr(quote + 1, *quote) : nullptr;
                 if (!end)
                         return value;
                 if (n == strlen(name) && strncmp(at, name, n) == 0) {
@@ -49,7 +49,7 @@ static const char *next_tag(const char *at)
                 else
                         return at;
         }
-        return NULL;
+        return nullptr;
 }
 
 enum fence_type fence_type_from_metadata(const char *xml)

@@ -87,8 +87,8 @@ static void release_agent(struct device_probe *probe)
         if (probe->agent)
                 fence_agent_wipe(probe->agent);
         free(probe->agent);
-        probe->agent = NULL;
-        probe->call = NULL;
+        probe->agent = nullptr;
+        probe->call = nullptr;
 }
 
 /* Cancels the running query. The previous result stays, and the check becomes due again. */
@@ -471,7 +471,7 @@ void fence_prober_run(struct fence_prober *p, const struct fence_prober_input *v
                         struct device_probe *probe =
                                 view->targets & 1ULL << node
                                         ? find_or_add_probe(p, f->name, c->node[node].name)
-                                        : NULL;
+                                        : nullptr;
                         if (probe)
                                 configure_probe(probe, c, f);
                         if (probe && !paused)

@@ -146,7 +146,7 @@ static void on_agent_result(void *user, enum fence_agent_result result, const ch
 {
         struct device_access *a = user;
 
-        a->call = NULL;
+        a->call = nullptr;
         a->verifying = false;
         a->due = instant_add(instant_now(), STATUS_INTERVAL);
         if (a->action == AGENT_ON)
@@ -162,12 +162,12 @@ static void start_agent_call(struct device_access *a, const struct unfencer_inpu
         char text[FENCE_AGENT_TEXT_SIZE];
         struct fence_cache_key needs;
 
-        fence_agent_cache_key(f, NULL, &needs);
+        fence_agent_cache_key(f, nullptr, &needs);
         const struct fence_cache_entry *known = fence_cache_find(a->unfencer->cache, &needs);
         if (!known)
                 return; /* The password and the user are still being read. */
         a->action = action;
-        int error = fence_agent_prepare(view->config, f, view->self, NULL, &a->agent, text);
+        int error = fence_agent_prepare(view->config, f, view->self, nullptr, &a->agent, text);
         a->agent.readiness_check = action == AGENT_STATUS;
         if (!error)
                 error = fence_agent_add_credentials(&a->agent, known, text);
@@ -264,7 +264,7 @@ void unfencer_verify_access(struct unfencer *u)
                  * device's state before the node was fenced. */
                 if (a->call)
                         fence_agent_cancel(a->call);
-                a->call = NULL;
+                a->call = nullptr;
                 a->verifying = true;
                 a->due = INSTANT_LONG_AGO;
         }

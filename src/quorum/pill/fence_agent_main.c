@@ -63,8 +63,8 @@ static void add_hex_key(struct pill_agent_params *params, const char *hex)
         size_t n;
 
         if (params->keys.count < DISK_KEYS_MAX &&
-            sodium_hex2bin(params->keys.key[params->keys.count], DISK_KEY_SIZE, hex, strlen(hex), NULL, &n,
-                           NULL) == 0 &&
+            sodium_hex2bin(params->keys.key[params->keys.count], DISK_KEY_SIZE, hex, strlen(hex), nullptr, &n,
+                           nullptr) == 0 &&
             n == DISK_KEY_SIZE)
                 params->keys.count++;
 }
@@ -163,7 +163,7 @@ static void sleep_ms(long ms)
 {
         struct timespec t = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000};
 
-        nanosleep(&t, NULL);
+        nanosleep(&t, nullptr);
 }
 
 /* --- The action "off" --- */
@@ -256,7 +256,7 @@ static bool can_watchdog_guarantee_reset(const struct pill_agent *agent,
 static int send_pill_and_await_reset(const struct pill_agent *agent, struct pill_node_status *status)
 {
         const struct pill_agent_params *params = agent->params;
-        struct poison_pill pill = {.written = (uint64_t)time(NULL)};
+        struct poison_pill pill = {.written = (uint64_t)time(nullptr)};
         instant until =
                 instant_add(instant_now(), span_sub(params->timeout, time_until_reset(agent, status)));
         enum target_change sign = TARGET_UNCHANGED;
@@ -304,7 +304,7 @@ static int run_off_action(const struct pill_agent *agent)
 static int run_status_action(const struct pill_agent *agent)
 {
         struct pill_node_status first, now;
-        int error = pill_write(agent, NULL);
+        int error = pill_write(agent, nullptr);
 
         if (error)
                 return print_result(1, "cannot write to %s: %s", agent->params->device, strerror(-error));

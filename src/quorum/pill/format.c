@@ -37,7 +37,7 @@ static void add_tag_and_checksum(uint8_t *block, const struct disk_keys *keys)
 {
         if (keys->count)
                 compute_auth_tag(block, keys->key[0], block + AUTH_TAG_OFFSET);
-        crypto_generichash(block + CHECKSUM_OFFSET, CHECKSUM_SIZE, block, CHECKSUM_OFFSET, NULL, 0);
+        crypto_generichash(block + CHECKSUM_OFFSET, CHECKSUM_SIZE, block, CHECKSUM_OFFSET, nullptr, 0);
 }
 
 static bool is_auth_tag_valid(const uint8_t *block, const struct disk_keys *keys)
@@ -76,7 +76,7 @@ static enum disk_decode_result verify_block_header(struct reader *r, const uint8
                 return DISK_FOREIGN_DATA;
         if (reader_get_u8(r) != DISK_VERSION)
                 return DISK_NEWER_FORMAT;
-        crypto_generichash(sum, CHECKSUM_SIZE, block, CHECKSUM_OFFSET, NULL, 0);
+        crypto_generichash(sum, CHECKSUM_SIZE, block, CHECKSUM_OFFSET, nullptr, 0);
         if (sodium_memcmp(sum, block + CHECKSUM_OFFSET, CHECKSUM_SIZE) != 0)
                 return DISK_TORN_WRITE;
         if (reader_get_u8(r) != node ||
@@ -170,7 +170,7 @@ int pill_read_boot_id(uint8_t ret_boot[static PILL_BOOT_ID_SIZE])
 
         if (got < 0)
                 return (int)got;
-        if (sodium_hex2bin(ret_boot, PILL_BOOT_ID_SIZE, text, (size_t)got, "-\n", &n, NULL) != 0 ||
+        if (sodium_hex2bin(ret_boot, PILL_BOOT_ID_SIZE, text, (size_t)got, "-\n", &n, nullptr) != 0 ||
             n != PILL_BOOT_ID_SIZE)
                 return -EBADMSG;
         return 0;

@@ -50,7 +50,7 @@ static int write_status_block(struct pill_receiver *p)
 
         p->status.count++;
         p->status.watchdog = armed ? watchdog_max_reset_delay(l->watchdog_armed_s) : SPAN_ZERO;
-        p->status.written = (uint64_t)time(NULL);
+        p->status.written = (uint64_t)time(nullptr);
         pill_status_encode(&p->status, p->header.uuid, &p->keys, io_block);
         return disk_device_write(&p->device, pill_status_offset(p->status.node), io_block, sizeof(io_block));
 }

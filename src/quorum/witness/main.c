@@ -46,19 +46,19 @@ static int resolve_path_option(const char *given, char path[static PATH_SIZE])
 
 static int parse_options(int argc, char **argv, struct witness_process *p)
 {
-        static const struct option longs[] = {{"config", required_argument, NULL, 'c'},
-                                              {"foreground", no_argument, NULL, 'f'},
-                                              {"run-dir", required_argument, NULL, OPTION_RUN_DIR},
-                                              {"state-dir", required_argument, NULL, OPTION_STATE_DIR},
-                                              {"witness", no_argument, NULL, OPTION_WITNESS},
-                                              {"help", no_argument, NULL, 'h'},
+        static const struct option longs[] = {{"config", required_argument, nullptr, 'c'},
+                                              {"foreground", no_argument, nullptr, 'f'},
+                                              {"run-dir", required_argument, nullptr, OPTION_RUN_DIR},
+                                              {"state-dir", required_argument, nullptr, OPTION_STATE_DIR},
+                                              {"witness", no_argument, nullptr, OPTION_WITNESS},
+                                              {"help", no_argument, nullptr, 'h'},
                                               {0}};
         int option, error = 0;
 
         snprintf(p->config_path, sizeof(p->config_path), "%s", DEFAULT_CONFIG_PATH);
         snprintf(p->run_dir, sizeof(p->run_dir), "%s", PATH_RUN_DEFAULT);
         snprintf(p->state_dir, sizeof(p->state_dir), "%s", DEFAULT_STATE_DIR);
-        while (!error && (option = getopt_long(argc, argv, "c:fh", longs, NULL)) != -1) {
+        while (!error && (option = getopt_long(argc, argv, "c:fh", longs, nullptr)) != -1) {
                 switch (option) {
                 case 'c': error = resolve_path_option(optarg, p->config_path); break;
                 case 'f': p->foreground = true; break;
@@ -185,7 +185,7 @@ static int open_control_socket(struct witness_process *p)
         int error = path_join(p->run_dir, PATH_WITNESS_SOCKET, path);
 
         if (!error)
-                error = api_new(p->loop, path, &hooks, p, NULL, &p->api);
+                error = api_new(p->loop, path, &hooks, p, nullptr, &p->api);
         if (error)
                 log_error("control socket %s: %s", path, strerror(-error));
         return error;
@@ -194,7 +194,7 @@ static int open_control_socket(struct witness_process *p)
 static int start_witness(struct witness_process *p)
 {
         if (sodium_init() == -1 ||
-            witness_config_load(p->config_path, &p->config, config_error_to_stderr, NULL) < 0)
+            witness_config_load(p->config_path, &p->config, config_error_to_stderr, nullptr) < 0)
                 return HAVEND_EXIT_CONFIG;
         p->served = calloc(p->config.cluster_count, sizeof(*p->served));
         if (!p->served)

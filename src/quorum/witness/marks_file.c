@@ -17,7 +17,7 @@
 
 static void compute_checksum(const uint8_t *bytes, size_t n, uint8_t out[static WITNESS_FILE_HASH_SIZE])
 {
-        crypto_generichash(out, WITNESS_FILE_HASH_SIZE, bytes, n, NULL, 0);
+        crypto_generichash(out, WITNESS_FILE_HASH_SIZE, bytes, n, nullptr, 0);
 }
 
 static size_t encode_marks(const struct witness *witness, uint8_t bytes[static WITNESS_MARKS_SIZE_MAX])

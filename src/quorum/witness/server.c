@@ -77,7 +77,7 @@ static struct served_cluster *find_cluster_of_packet(struct witness_process *p, 
         for (size_t i = 0; !r.failed && i < p->served_count; i++)
                 if (p->served[i].cipher.cluster == cluster)
                         return &p->served[i];
-        return NULL;
+        return nullptr;
 }
 
 /* Applies a token bucket rate limit, so that a flood from one cluster cannot starve the others. */

@@ -43,7 +43,7 @@ static const char *state_file_name(const struct served_cluster *s, char name[sta
 
 static void compute_checksum(const uint8_t *bytes, size_t n, uint8_t out[static FILE_HASH_SIZE])
 {
-        crypto_generichash(out, FILE_HASH_SIZE, bytes, n, NULL, 0);
+        crypto_generichash(out, FILE_HASH_SIZE, bytes, n, nullptr, 0);
 }
 
 static void encode_voter_fields(struct writer *w, const struct witness_state *state)
@@ -97,7 +97,7 @@ static const char *decode_state(const uint8_t *bytes, size_t n, struct witness_s
                 return "the file is corrupt";
         memcpy(state->document, document, state->document_size);
         state->voter = true;
-        return NULL;
+        return nullptr;
 }
 
 void witness_file_load(struct witness_process *p, struct served_cluster *s)
@@ -105,7 +105,7 @@ void witness_file_load(struct witness_process *p, struct served_cluster *s)
         uint8_t bytes[FILE_SIZE_MAX];
         char name[WITNESS_FILE_NAME_SIZE];
         struct witness_state *state = &s->witness.state;
-        const char *wrong = NULL;
+        const char *wrong = nullptr;
 
         memset(state, 0, sizeof(*state));
         ssize_t n = file_read(state_file_name(s, name), bytes, sizeof(bytes));
@@ -237,7 +237,7 @@ void witness_storage_check_stop(struct witness_process *p)
                 witness_marks_prepare(&p->served[i]);
                 witness_marks_write(&p->served[i]);
         }
-        uv_close((uv_handle_t *)&p->storage.timer, NULL);
+        uv_close((uv_handle_t *)&p->storage.timer, nullptr);
 }
 
 int witness_storage_error(const struct witness_process *p, instant now)

@@ -78,7 +78,7 @@ void variable_list_add(struct variable_list *list, const char *format, ...)
         else
                 list->count++;
         va_end(args);
-        list->text[list->count] = NULL;
+        list->text[list->count] = nullptr;
 }
 
 void variable_list_extend(struct variable_list *list, const char *first, const char *second)
@@ -107,7 +107,7 @@ char **variable_list_finish(struct variable_list *list)
         if (!list->failed)
                 return list->text;
         argv_free(list->text);
-        return NULL;
+        return nullptr;
 }
 
 static void add_standard_variables(struct variable_list *l, const struct agent_call *call)
@@ -182,7 +182,7 @@ char **agent_build_helper_environment(const struct agent_call *call, const char 
         memcpy(as_agent.name, call->resource->name, sizeof(as_agent.name));
         text_copy(as_agent.ocf.agent, sizeof(as_agent.ocf.agent), agent);
         own_call.resource = &as_agent;
-        char **environment = as_agent.ocf.parameters ? agent_build_environment(&own_call) : NULL;
+        char **environment = as_agent.ocf.parameters ? agent_build_environment(&own_call) : nullptr;
         argv_free(as_agent.ocf.parameters);
         return environment;
 }
@@ -211,7 +211,7 @@ static const char *describe_exit_code(int code)
         case AGENT_FAILED_PROMOTED: return "failed while promoted";
         case AGENT_DEGRADED:
         case AGENT_DEGRADED_PROMOTED: return "degraded";
-        default: return NULL;
+        default: return nullptr;
         }
 }
 
@@ -219,7 +219,7 @@ static const char *describe_exit_code(int code)
  * last one counts. */
 static const char *text_after_last_occurrence(const char *output, const char *mark)
 {
-        const char *found = NULL;
+        const char *found = nullptr;
 
         for (const char *at = output; (at = strstr(at, mark)); at += strlen(mark))
                 found = at + strlen(mark);
@@ -244,7 +244,7 @@ const char *agent_describe_result(int status, const char *output, const char *me
                                   char text[static AGENT_TEXT_SIZE])
 {
         const char *means =
-                status != -1 && WIFEXITED(status) ? describe_exit_code(WEXITSTATUS(status)) : NULL;
+                status != -1 && WIFEXITED(status) ? describe_exit_code(WEXITSTATUS(status)) : nullptr;
         char reason[AGENT_TEXT_SIZE - 80];
         bool given = find_exit_reason(output, reason, sizeof(reason));
 

@@ -72,7 +72,7 @@ static char *query_core(const struct crm_tool_invocation *c, const char *questio
         text[n] = '\0';
         char *rest = text, *first = strsep(&rest, "\n");
         if (strcmp(first, "none") == 0)
-                return NULL;
+                return nullptr;
         if (strcmp(first, "ok") != 0)
                 fail_query(c, rest ? rest : first);
         return rest ? rest : first + strlen(first);
@@ -148,7 +148,7 @@ static void print_nodes(const char *text)
         int online, number = 0;
 
         puts("  <nodes>");
-        for (const char *at = text; at && *at; at = strchr(at, '\n') ? strchr(at, '\n') + 1 : NULL)
+        for (const char *at = text; at && *at; at = strchr(at, '\n') ? strchr(at, '\n') + 1 : nullptr)
                 if (sscanf(at, "node %63s %d", name, &online) == 2)
                         printf("    <node name=\"%s\" id=\"%d\" online=\"%s\" standby=\"false\" maintenance=\"false\" "
                                "pending=\"false\" unclean=\"false\" type=\"member\"/>\n",
@@ -166,7 +166,7 @@ static int emulate_crm_mon(const struct crm_tool_invocation *c)
         puts("<pacemaker-result api-version=\"2.25\" request=\"crm_mon\">");
         print_nodes(text);
         puts("  <resources>");
-        for (const char *at = text; at && *at; at = strchr(at, '\n') ? strchr(at, '\n') + 1 : NULL)
+        for (const char *at = text; at && *at; at = strchr(at, '\n') ? strchr(at, '\n') + 1 : nullptr)
                 if (sscanf(at, "role %127s %127s %63s %c", resource, agent, node, &role) == 4 && role != '-')
                         printf("    <resource id=\"%s\" resource_agent=\"ocf:%s\" role=\"%s\" active=\"true\" "
                                "orphaned=\"false\" blocked=\"false\" managed=\"true\" failed=\"false\" "
@@ -192,7 +192,7 @@ static int emulate_crm_resource(const struct crm_tool_invocation *c)
                 return 0;
         }
         text = c->locate ? query_core(c, "view") : "";
-        for (const char *at = text; at && *at; at = strchr(at, '\n') ? strchr(at, '\n') + 1 : NULL)
+        for (const char *at = text; at && *at; at = strchr(at, '\n') ? strchr(at, '\n') + 1 : nullptr)
                 if (sscanf(at, "role %127s %127s %63s %c", resource, agent, node, &role) == 4 &&
                     role != '-' && strcmp(resource, wanted) == 0)
                         printf("resource %s is running on: %s%s\n", resource, node,
@@ -242,7 +242,7 @@ static const struct option_spec *find_option(const char *tool, const char *word,
                 if ((!options[i].tool[0] || strcmp(options[i].tool, tool) == 0) &&
                     strstr(options[i].spellings, between))
                         return &options[i];
-        return NULL;
+        return nullptr;
 }
 
 static void select_promotion_attribute(struct crm_tool_invocation *c)

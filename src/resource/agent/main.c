@@ -39,17 +39,18 @@
 
 static json_t *read_agent_metadata(const char *agent, char *why)
 {
-        struct config_resource stand_in = {.kind = RESOURCE_OCF, .name = "NAME", .ocf = {.parameters = NULL}};
+        struct config_resource stand_in = {
+                .kind = RESOURCE_OCF, .name = "NAME", .ocf = {.parameters = nullptr}};
         struct agent_call call = {.resource = &stand_in, .action = "meta-data", .node = ""};
         char path[AGENT_PATH_SIZE];
 
         snprintf(stand_in.ocf.agent, sizeof(stand_in.ocf.agent), "%s", agent);
         if (access(agent_path(agent, path), X_OK) == -1) {
                 snprintf(why, ERROR_SIZE, "%s: %s", path, strerror(errno));
-                return NULL;
+                return nullptr;
         }
         char **environment = agent_build_environment(&call);
-        struct child_run r = {.argv = (char *[]){path, (char *)call.action, NULL},
+        struct child_run r = {.argv = (char *[]){path, (char *)call.action, nullptr},
                               .env = environment,
                               .limit = METADATA_TIMEOUT,
                               .output = malloc(METADATA_SIZE_MAX),
@@ -69,7 +70,7 @@ static json_t *read_agent_metadata(const char *agent, char *why)
                         "the agent's meta-data action exited with status %d; run the agent with the argument meta-data to see the error",
                         WIFEXITED(r.status) ? WEXITSTATUS(r.status) : 128 + WTERMSIG(r.status));
         json_t *meta =
-                !error && r.status == 0 ? agent_parse_metadata(r.output, r.used, why, ERROR_SIZE) : NULL;
+                !error && r.status == 0 ? agent_parse_metadata(r.output, r.used, why, ERROR_SIZE) : nullptr;
         free(r.output);
         argv_free(environment);
         return meta;
@@ -86,11 +87,10 @@ static bool is_for_promoted_role(const json_t *action)
  * the unpromoted role and for the cheapest check (depth 0). */
 static const json_t *find_action(const json_t *meta, const char *name)
 {
-        const json_t *found = NULL, *action;
+        const json_t *found = nullptr, *action;
         size_t i;
 
-        json_array_foreach(json_object_get(meta, "actions"), i, action)
-        {
+        json_array_foreach (json_object_get(meta, "actions"), i, action) {
                 if (json_has_string(action, "name", name) && (!found || !is_for_promoted_role(action)) &&
                     (!found || json_get_integer(action, "depth") == 0))
                         found = action;
@@ -108,8 +108,7 @@ static long long get_promoted_interval_ms(const json_t *meta)
         const json_t *action;
         size_t i;
 
-        json_array_foreach(json_object_get(meta, "actions"), i, action)
-        {
+        json_array_foreach (json_object_get(meta, "actions"), i, action) {
                 if (json_has_string(action, "name", "monitor") && is_for_promoted_role(action) &&
                     json_get_integer(action, "depth") == 0)
                         return json_get_integer(action, "interval");
@@ -128,8 +127,7 @@ static void print_timeouts(const json_t *meta)
         if (!find_action(meta, "reload-agent"))
                 return;
         printf("reloadable ");
-        json_array_foreach(json_object_get(meta, "parameters"), i, parameter)
-        {
+        json_array_foreach (json_object_get(meta, "parameters"), i, parameter) {
                 const char *name = json_string_value(json_object_get(parameter, "name"));
                 if (!name || !json_get_bool(parameter, "reloadable") || !config_ocf_is_parameter_name(name))
                         continue;

@@ -27,7 +27,7 @@ static const char *find_attribute(const XML_Char **list, const char *name)
         for (; list[0]; list += 2)
                 if (strcmp(list[0], name) == 0)
                         return list[1];
-        return NULL;
+        return nullptr;
 }
 
 static void set_string_member(json_t *object, const char *name, const char *text)
@@ -117,7 +117,7 @@ static void parse_action_element(struct metadata_parser *parser, const XML_Char 
         set_duration_member(action, "timeout", find_attribute(a, "timeout"));
         set_duration_member(action, "interval", find_attribute(a, "interval"));
         if (depth)
-                json_object_set_new(action, "depth", json_integer(strtol(depth, NULL, 10)));
+                json_object_set_new(action, "depth", json_integer(strtol(depth, nullptr, 10)));
 }
 
 static void XMLCALL on_element_start(void *user, const XML_Char *name, const XML_Char **a)
@@ -154,10 +154,10 @@ static void XMLCALL on_element_end(void *user, const XML_Char *name)
         struct metadata_parser *parser = user;
         const char *member = strcmp(name, "shortdesc") == 0  ? "title"
                              : strcmp(name, "longdesc") == 0 ? "text"
-                                                             : NULL;
+                                                             : nullptr;
 
         if (strcmp(name, "parameter") == 0)
-                parser->parameter = NULL;
+                parser->parameter = nullptr;
         if (strcmp(name, "action") == 0)
                 parser->in_action = false;
         if (!member || !parser->text)
@@ -168,7 +168,7 @@ static void XMLCALL on_element_end(void *user, const XML_Char *name)
         if (!parser->in_action && parser->text[0] && !json_object_get(of, member))
                 set_string_member(of, member, parser->text);
         free(parser->text);
-        parser->text = NULL;
+        parser->text = nullptr;
 }
 
 static void XMLCALL on_text(void *user, const XML_Char *text, int length)
@@ -183,7 +183,7 @@ static void XMLCALL on_text(void *user, const XML_Char *text, int length)
 
 json_t *agent_parse_metadata(const char *xml, size_t size, char *why, size_t why_size)
 {
-        struct metadata_parser parser = {.parser = XML_ParserCreate(NULL)};
+        struct metadata_parser parser = {.parser = XML_ParserCreate(nullptr)};
 
         if (!parser.parser)
                 abort();
@@ -205,5 +205,5 @@ json_t *agent_parse_metadata(const char *xml, size_t size, char *why, size_t why
         if (good && parser.is_agent)
                 return parser.root;
         json_decref(parser.root);
-        return NULL;
+        return nullptr;
 }

@@ -101,7 +101,7 @@ static unsigned long long get_number(const char *name)
 {
         char value[VALUE_SIZE];
 
-        return strtoull(get_field(name, value), NULL, 10);
+        return strtoull(get_field(name, value), nullptr, 10);
 }
 
 /* `error` is "" if the server replicates. */
@@ -136,13 +136,13 @@ static void ask_redis(void)
         text_format(socket, sizeof(socket), "%s/%s",
                     get_parameter("rundir", first_existing("/var/run/redis", "/var/run/valkey")),
                     get_parameter("socket_name", "redis.sock"));
-        if (access(socket, F_OK) == -1 && !get_parameter("socket_name", NULL) && strstr(client, "valkey"))
+        if (access(socket, F_OK) == -1 && !get_parameter("socket_name", nullptr) && strstr(client, "valkey"))
                 text_format(socket, sizeof(socket), "%s/valkey.sock",
                             get_parameter("rundir", "/var/run/valkey"));
         auto_close int connection = socket_connect_unix(socket, SOCK_STREAM, span_s(1));
         if (connection == -ENOENT || connection == -ECONNREFUSED)
                 agent_fail(AGENT_NOT_RUNNING, "no server listens at %s", socket);
-        if (!run_client((char *[]){(char *)client, "-s", socket, "info", NULL}, 0) ||
+        if (!run_client((char *[]){(char *)client, "-s", socket, "info", nullptr}, 0) ||
             field_equals("role", ""))
                 fail_with_output();
         if (field_equals("role", "master"))
@@ -181,7 +181,7 @@ static void read_postgresql_control_file(char *program, char *data)
         char value[VALUE_SIZE];
         unsigned high, low;
 
-        if (!run_client((char *[]){program, data, NULL}, 0) ||
+        if (!run_client((char *[]){program, data, nullptr}, 0) ||
             sscanf(get_field("Latest checkpoint location", value), "%X/%X", &high, &low) != 2)
                 fail_with_output();
         if (field_equals("Database cluster state", "in production"))
@@ -193,7 +193,7 @@ static void read_postgresql_control_file(char *program, char *data)
 /* Sets PGHOST to the directory of the server's socket, which is the fifth line of postmaster.pid. */
 static void find_postgresql_socket(const char *data)
 {
-        char text[2 * PATH_MAX] = "", *rest = text, *line = NULL;
+        char text[2 * PATH_MAX] = "", *rest = text, *line = nullptr;
 
         (void)file_read(PATH_FORMAT("%s/postmaster.pid", data), text, sizeof(text) - 1);
         for (int i = 0; i < 5; i++)
@@ -219,10 +219,10 @@ static void ask_postgresql(bool final)
         if (error)
                 agent_fail(AGENT_FAILED, "cannot switch to user %s: %s", user, strerror(-error));
         setenv("HOME", account.home, 1);
-        if (get_parameter("pglibs", NULL))
-                setenv("LD_LIBRARY_PATH", get_parameter("pglibs", NULL), 1);
-        if (get_parameter("monitor_password", NULL))
-                setenv("PGPASSWORD", get_parameter("monitor_password", NULL), 1);
+        if (get_parameter("pglibs", nullptr))
+                setenv("LD_LIBRARY_PATH", get_parameter("pglibs", nullptr), 1);
+        if (get_parameter("monitor_password", nullptr))
+                setenv("PGPASSWORD", get_parameter("monitor_password", nullptr), 1);
         find_pg_controldata(program); /* Its absence must be known before a demotion. */
         if (final) {
                 read_postgresql_control_file(program, data);
@@ -232,7 +232,7 @@ static void ask_postgresql(bool final)
         text_format(psql, sizeof(psql), "%s/psql", get_parameter("bindir", "/usr/bin"));
         if (!run_client((char *[]){get_parameter("psql", psql), "-XAtw", "-p",
                                    get_parameter("pgport", "5432"), "-d", get_parameter("pgdb", "template1"),
-                                   "-c", query, NULL},
+                                   "-c", query, nullptr},
                         0) ||
             field_equals("offset", ""))
                 fail_with_output();
@@ -254,7 +254,7 @@ static unsigned long long get_binlog_offset(const char *file_column, const char 
         char file[VALUE_SIZE];
         const char *suffix = strrchr(get_field(file_column, file), '.');
 
-        return (suffix ? strtoull(suffix + 1, NULL, 10) << 36 : 0) + get_number(position_column);
+        return (suffix ? strtoull(suffix + 1, nullptr, 10) << 36 : 0) + get_number(position_column);
 }
 
 static void ask_mysql(bool primary)
@@ -274,7 +274,7 @@ static void ask_mysql(bool primary)
         /* A password in an option file would take precedence over the variable. */
         (void)run_client((char *[]){get_parameter("client_binary", "mysql"), "--no-defaults", "--force",
                                     "--vertical", "-S", get_parameter("socket", socket), "-u",
-                                    get_parameter("replication_user", "root"), NULL},
+                                    get_parameter("replication_user", "root"), nullptr},
                          input[0]);
         if (field_equals("Own_Id", ""))
                 fail_with_output();

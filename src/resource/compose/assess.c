@@ -35,7 +35,7 @@ const char *assess_find_entry(const struct watcher *w, const char *service)
              entry += ENTRY_LENGTH)
                 if (text_starts_with(entry, format_name_hash(service, hash)))
                         return entry;
-        return NULL;
+        return nullptr;
 }
 
 /* For a missing file, the engine would create a directory. */
@@ -166,14 +166,14 @@ static json_t *find_unlisted(const struct watcher *w, const json_t *container, c
         const char *files = container_label(container, COMPOSE_LABEL("project.config_files"));
 
         if (!container_is_running(container))
-                return NULL;
+                return nullptr;
         if (!service)
                 return json_sprintf("service %s is running, but the compose file does not start it",
                                     container_service(container));
         return count_files(files) > json_array_size(json_object_get(w->project, "files"))
                        ? json_sprintf("service %s was created from other files than haven uses: %s",
                                       container_service(container), files)
-                       : NULL;
+                       : nullptr;
 }
 
 /* A service keeps its entry while it has no container. */
@@ -210,8 +210,7 @@ json_t *assess_containers(struct watcher *w)
                         update_entry(w, container, service);
                 json_object_set_new(updated, container_service(container), json_true());
         }
-        json_object_foreach(services, name, unused)
-        {
+        json_object_foreach (services, name, unused) {
                 const char *entry = json_object_get(w->entries, name) ? json_get_string(w->entries, name)
                                                                       : assess_find_entry(w, name);
                 if (entry)
@@ -233,13 +232,12 @@ json_t *assess_paths(const struct watcher *w)
 
         if (!w->project)
                 return access(w->files[0], F_OK) == 0
-                               ? NULL
+                               ? nullptr
                                : json_pack("{s:{}, s:{s:b}}", "data", "same", w->files[0], true);
         json_t *paths = compose_list_paths(w->project), *data = json_object_get(paths, "data");
         for (size_t i = 0; i < json_array_size(w->containers); i++)
                 add_state(w, json_array_get(w->containers, i), used, false);
-        json_object_foreach_safe(data, next, path, unused)
-        {
+        json_object_foreach_safe (data, next, path, unused) {
                 if (w->has_begun && !json_object_get(used, path) && !json_object_get(w->taken_paths, path))
                         json_object_del(data, path);
         }
@@ -288,7 +286,7 @@ struct verdict {
 
 static struct docker_reply inspect(const char *kind, const char *name, const char *suffix)
 {
-        return docker_call(PATH_FORMAT("GET /%s/%s%s", kind, DOCKER_ESCAPE(name), suffix), NULL,
+        return docker_call(PATH_FORMAT("GET /%s/%s%s", kind, DOCKER_ESCAPE(name), suffix), nullptr,
                            DOCKER_TIMEOUT);
 }
 
@@ -347,8 +345,7 @@ static void compare_with_record(struct watcher *w, bool prepares, struct verdict
         const char *name;
         json_t *service;
 
-        json_object_foreach(json_object_get(w->project, "services"), name, service)
-        {
+        json_object_foreach (json_object_get(w->project, "services"), name, service) {
                 const char *entry = assess_find_entry(w, name);
                 find_missing_source(w, service, v);
                 if (!entry)
@@ -370,13 +367,12 @@ static void provide_volumes(const struct watcher *w)
         const char *name;
         json_t *volume;
 
-        json_object_foreach(json_object_get(w->project, "volumes"), name, volume)
-        {
+        json_object_foreach (json_object_get(w->project, "volumes"), name, volume) {
                 auto_docker_reply known = inspect("volumes", name, "");
                 if (known.status != DOCKER_NOT_FOUND || !json_get_bool(volume, "is_plain"))
                         continue;
                 json_t *labels = json_get_bool(volume, "is_external")
-                                         ? NULL
+                                         ? nullptr
                                          : json_pack("{s:s, s:O}", COMPOSE_LABEL("project"), w->name,
                                                      COMPOSE_LABEL("volume"), json_object_get(volume, "key"));
                 auto_docker_reply created =
@@ -391,8 +387,7 @@ static void find_missing_network(const struct watcher *w, struct verdict *v)
         const char *name;
         json_t *unused;
 
-        json_object_foreach(json_object_get(w->project, "networks"), name, unused)
-        {
+        json_object_foreach (json_object_get(w->project, "networks"), name, unused) {
                 auto_docker_reply reply = inspect("networks", name, "");
                 if (reply.status == DOCKER_NOT_FOUND)
                         text_format(v->unusable, sizeof(v->unusable),

@@ -19,7 +19,7 @@ static json_t *build_command(const json_t *container)
         const char *form = json_string_value(json_array_get(test, 0)) ?: "";
 
         if (!TEXT_IS_ONE_OF(form, "CMD", "CMD-SHELL"))
-                return NULL;
+                return nullptr;
         json_t *command = strcmp(form, "CMD") == 0     ? json_array()
                           : json_array_size(shell) > 0 ? json_deep_copy(shell)
                                                        : json_pack("[s, s]", "/bin/sh", "-c");
@@ -34,23 +34,23 @@ static json_t *begin_check(const json_t *container)
         json_t *command = build_command(container);
 
         if (!command)
-                return NULL;
+                return nullptr;
         auto_docker_reply created =
                 docker_call(PATH_FORMAT("POST /containers/%s/exec", json_get_string(container, "Id")),
                             json_pack("{s:o}", "Cmd", command), DOCKER_TIMEOUT);
         const char *id = json_get_string(created.body, "Id");
         if (!id[0])
-                return NULL;
+                return nullptr;
         auto_docker_reply started = docker_call(PATH_FORMAT("POST /exec/%s/start", id),
                                                 json_pack("{s:b}", "Detach", true), DOCKER_TIMEOUT);
-        return started.error[0] ? NULL
+        return started.error[0] ? nullptr
                                 : json_pack("{s:s, s:I}", "id", id, "began", (json_int_t)instant_now().us);
 }
 
 static enum examination_result collect_check(const json_t *check)
 {
         auto_docker_reply reply = docker_call(PATH_FORMAT("GET /exec/%s/json", json_get_string(check, "id")),
-                                              NULL, DOCKER_TIMEOUT);
+                                              nullptr, DOCKER_TIMEOUT);
         const json_t *status = json_object_get(reply.body, "ExitCode");
 
         if (reply.error[0])

@@ -67,7 +67,7 @@ static void intercept(struct guard *g, const struct inotify_event *event)
                               sizeof(directory));
         json_auto_t *container =
                 event->mask & IN_CREATE ? container_identify(find_docker_directory(g), directory, event->name)
-                                        : NULL;
+                                        : nullptr;
         if (!json_has_string(container, "project", g->name))
                 return;
         g->alert_until = instant_add(instant_now(), NEW_CGROUP_TIME);
@@ -198,7 +198,7 @@ static bool enforce_mode(struct guard *g, bool thaws)
                            json_pack("{s:I, s:o, s:b, s:s, s:O*}", "serial",
                                      json_get_integer(g->command, "serial"), "running", running,
                                      "is_uncertain", is_uncertain, "killed", g->killed, "udp_ports",
-                                     json_object_size(udp_ports) > 0 ? udp_ports : NULL));
+                                     json_object_size(udp_ports) > 0 ? udp_ports : nullptr));
         if (json_array_size(own) == 0)
                 g->killed[0] = '\0';
         return json_array_size(own) > 0;
@@ -224,7 +224,7 @@ void guard_main(const char *name, const char *cache)
                 }
                 read_new_cgroups(&g);
                 json_decref(g.project);
-                g.project = json_load_file(cache, 0, NULL);
+                g.project = json_load_file(cache, 0, nullptr);
                 if (!g.command)
                         continue;
                 bool is_running = enforce_mode(&g, g.mode == GUARD_RESUME ||

@@ -23,7 +23,7 @@ bool helper_receive_command(json_t **command)
 
         while ((n = recv(COMPOSE_SOCKET_FD, text, sizeof(text), MSG_DONTWAIT)) > 0) {
                 json_decref(*command);
-                *command = json_loadb(text, (size_t)n, 0, NULL);
+                *command = json_loadb(text, (size_t)n, 0, nullptr);
                 has_received = true;
         }
         if (n == 0 || (errno != EAGAIN && errno != EINTR))
@@ -52,7 +52,7 @@ struct docker_reply helper_act_on_container(const json_t *container, const char 
 
 struct docker_reply helper_remove_container(const json_t *container)
 {
-        return docker_call(PATH_FORMAT("DELETE /containers/%s", json_get_string(container, "Id")), NULL,
+        return docker_call(PATH_FORMAT("DELETE /containers/%s", json_get_string(container, "Id")), nullptr,
                            ACTION_TIMEOUT);
 }
 
@@ -136,7 +136,7 @@ static int release_project(const char *name, char *const *files, bool starts)
 {
         char why[COMPOSE_ERROR_SIZE];
         json_auto_t *project = compose_read_project(name, files, why);
-        json_auto_t *containers = project ? docker_inspect_project(name, why) : NULL;
+        json_auto_t *containers = project ? docker_inspect_project(name, why) : nullptr;
         struct compose_command up;
 
         if (!containers)
@@ -152,7 +152,7 @@ static int release_project(const char *name, char *const *files, bool starts)
                 if (reply.error[0])
                         return fail(reply.error);
         }
-        compose_build_up_command(project, true, NULL, &up);
+        compose_build_up_command(project, true, nullptr, &up);
         struct child_run run = {.argv = up.argv, .env = up.env, .limit = SPAN_FOREVER, .foreground = true};
         return !starts || (child_run(&run) == 0 && run.status == 0) ? EXIT_SUCCESS : EXIT_FAILURE;
 }

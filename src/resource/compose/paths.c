@@ -81,8 +81,7 @@ static bool contains_input(const json_t *project, const char *path)
         const char *input;
         json_t *unused;
 
-        json_object_foreach(json_object_get(project, "inputs"), input, unused)
-        {
+        json_object_foreach (json_object_get(project, "inputs"), input, unused) {
                 if (path_is_within(input, path) &&
                     (text_ends_with(input, "env") || text_ends_with(input, ".yaml") ||
                      text_ends_with(input, ".yml")))
@@ -113,12 +112,11 @@ const char *compose_find_enclosing(json_t *paths, const char *path)
         const char *other;
         json_t *unused;
 
-        json_object_foreach(paths, other, unused)
-        {
+        json_object_foreach (paths, other, unused) {
                 if (path_is_within(path, other))
                         return other;
         }
-        return NULL;
+        return nullptr;
 }
 
 static void add_outermost(json_t *paths, const char *path)
@@ -129,8 +127,7 @@ static void add_outermost(json_t *paths, const char *path)
 
         if (compose_find_enclosing(paths, path))
                 return;
-        json_object_foreach_safe(paths, next, other, unused)
-        {
+        json_object_foreach_safe (paths, next, other, unused) {
                 if (path_is_within(other, path))
                         json_object_del(paths, other);
         }
@@ -172,8 +169,7 @@ static bool overlaps_any(json_t *paths, const char *path)
         const char *other;
         json_t *unused;
 
-        json_object_foreach(paths, other, unused)
-        {
+        json_object_foreach (paths, other, unused) {
                 if (path_is_within(path, other) || path_is_within(other, path))
                         return true;
         }
@@ -189,27 +185,23 @@ json_t *compose_list_paths(const json_t *project)
         const char *key;
         void *next;
 
-        json_object_foreach(json_object_get(project, "services"), key, value)
-        {
+        json_object_foreach (json_object_get(project, "services"), key, value) {
                 const json_t *mounts = json_object_get(value, "mounts");
                 for (size_t i = 0; i < json_array_size(mounts); i++)
                         add_mount(project, json_array_get(mounts, i), lists);
         }
-        json_object_foreach_safe(same, next, key, value)
-        {
+        json_object_foreach_safe (same, next, key, value) {
                 if (!overlaps_any(data, key))
                         continue;
                 if (!compose_find_enclosing(data, key))
                         add_outermost(other, key);
                 json_object_del(same, key);
         }
-        json_object_foreach_safe(other, next, key, value)
-        {
+        json_object_foreach_safe (other, next, key, value) {
                 if (compose_find_enclosing(data, key))
                         json_object_del(other, key);
         }
-        json_object_foreach(json_object_get(project, "inputs"), key, value)
-        {
+        json_object_foreach (json_object_get(project, "inputs"), key, value) {
                 if (!compose_find_enclosing(data, key))
                         add_outermost(same, key);
         }

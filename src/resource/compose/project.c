@@ -45,7 +45,7 @@ const char *compose_find_program(void)
         for (size_t i = 0; i < ARRAY_SIZE(programs); i++)
                 if (access(programs[i], X_OK) == 0)
                         return programs[i];
-        return NULL;
+        return nullptr;
 }
 
 static const char *get_first_file(const json_t *project)
@@ -93,8 +93,7 @@ void compose_build_up_command(const json_t *project, bool keeps_containers, json
         if (keeps_containers)
                 *word++ = "--no-recreate";
         *word++ = "--";
-        json_object_foreach(services, name, unused)
-        {
+        json_object_foreach (services, name, unused) {
                 *word++ = (char *)name;
         }
         compose_build_command(project, words, ret_command);
@@ -132,7 +131,7 @@ static json_t *convert_yaml_output(char why[static COMPOSE_ERROR_SIZE])
 {
         auto_close int input = memory_file_create("config", output, strlen(output));
         struct child_run run = {
-                .argv = (char *[]){"/usr/bin/python3", "-X", "utf8", "-I", "-c", YAML_TO_JSON, NULL},
+                .argv = (char *[]){"/usr/bin/python3", "-X", "utf8", "-I", "-c", YAML_TO_JSON, nullptr},
                 .limit = COMPOSE_TIMEOUT,
                 .input = input,
                 .output = output,
@@ -140,7 +139,8 @@ static json_t *convert_yaml_output(char why[static COMPOSE_ERROR_SIZE])
 
         text_copy(why, COMPOSE_ERROR_SIZE,
                   "cannot read the output of Compose 1; install python3-yaml, or Compose 2");
-        return input >= 0 && child_run(&run) == 0 && run.status == 0 ? json_loads(output, 0, NULL) : NULL;
+        return input >= 0 && child_run(&run) == 0 && run.status == 0 ? json_loads(output, 0, nullptr)
+                                                                     : nullptr;
 }
 
 /* Asking a Python program for its version would cost another second. */
@@ -150,7 +150,7 @@ static bool is_version_1(const json_t *project)
 
         (void)file_read_line(json_get_string(project, "program"), line, sizeof(line));
         return (text_starts_with(line, "#!") && strstr(line, "python")) ||
-               (run_compose(project, (char *[]){"version", "--short", NULL}, false) &&
+               (run_compose(project, (char *[]){"version", "--short", nullptr}, false) &&
                 text_starts_with(output, "1."));
 }
 
@@ -158,15 +158,15 @@ static json_t *read_model(const json_t *project, char why[static COMPOSE_ERROR_S
 {
         bool is_yaml = json_get_bool(project, "is_version_1");
 
-        if (run_compose(project, (char *[]){"config", is_yaml ? NULL : "--format=json", NULL}, false)) {
+        if (run_compose(project, (char *[]){"config", is_yaml ? nullptr : "--format=json", nullptr}, false)) {
                 text_copy(why, COMPOSE_ERROR_SIZE, "cannot read the output of 'docker compose config'");
-                return is_yaml ? convert_yaml_output(why) : json_loads(output, 0, NULL);
+                return is_yaml ? convert_yaml_output(why) : json_loads(output, 0, nullptr);
         }
-        (void)run_compose(project, (char *[]){"config", "-q", NULL}, true);
+        (void)run_compose(project, (char *[]){"config", "-q", nullptr}, true);
         /* Version 1 explains an error in several lines, and version 2 prints warnings before it. */
         text_format(why, COMPOSE_ERROR_SIZE, "Compose rejects %s: %s", get_first_file(project),
                     is_yaml ? text_sanitize(output) : compose_find_error(output));
-        return NULL;
+        return nullptr;
 }
 
 /* --- The files --- */
@@ -202,7 +202,7 @@ static json_t *list_files(char *const *files)
 static void add_inputs(json_t *inputs, const char *file)
 {
         char real[PATH_MAX];
-        auto_free char *text = NULL;
+        auto_free char *text = nullptr;
 
         if (!is_file(file) || !realpath(file, real) || json_object_get(inputs, real) ||
             json_object_size(inputs) >= INPUTS_MAX)
@@ -240,8 +240,7 @@ json_t *compose_stamp_inputs(const json_t *project, char *const *files)
         add_stamp(stamp, "/etc/docker/daemon.json");
         json_object_set(stamp, "files", all);
         add_stamp(stamp, compose_find_program() ? compose_find_program() : "");
-        json_object_foreach(json_object_get(project, "inputs"), path, unused)
-        {
+        json_object_foreach (json_object_get(project, "inputs"), path, unused) {
                 add_stamp(stamp, path);
         }
         return stamp;
@@ -250,7 +249,7 @@ json_t *compose_stamp_inputs(const json_t *project, char *const *files)
 /* Version 1 does not print the project's name and profiles. Returns `value`, which is "" if the variable is not set. */
 static char *read_env_variable(const json_t *project, const char *name, char value[static PATH_MAX])
 {
-        auto_free char *text = NULL;
+        auto_free char *text = nullptr;
 
         value[0] = '\0';
         (void)file_read_all(BESIDE(get_first_file(project), ".env"), OUTPUT_SIZE, &text);
@@ -324,7 +323,7 @@ static json_t *describe_volume(const json_t *project, const char *name, const ch
                 is_plain ? json_sprintf("%s/volumes/%s/_data", json_get_string(project, "docker_dir"), name)
                 : is_local && strstr(json_get_string(options, "o"), "bind")
                         ? parse_path(json_get_string(options, "device"))
-                        : NULL;
+                        : nullptr;
 
         return json_pack("{s:s, s:o*, s:b, s:b}", "key", key, "path", path, "is_external",
                          is_external(definition), "is_plain", is_plain);
@@ -396,8 +395,7 @@ static json_int_t measure_depth(const json_t *services, const char *name, json_t
         if (json_object_get(depths, name))
                 return json_get_integer(depths, name);
         json_object_set_new(depths, name, json_integer(0));
-        json_object_foreach(json_object_get(json_object_get(services, name), "depends_on"), other, unused)
-        {
+        json_object_foreach (json_object_get(json_object_get(services, name), "depends_on"), other, unused) {
                 json_int_t below = measure_depth(services, other, depths);
                 depth = below >= depth ? below + 1 : depth;
         }
@@ -455,14 +453,12 @@ static void add_model(json_t *project, const json_t *model)
         const char *key;
         json_t *value;
 
-        json_object_foreach(json_object_get(model, "services"), key, value)
-        {
+        json_object_foreach (json_object_get(model, "services"), key, value) {
                 if (is_started(project, value))
                         json_object_set_new(json_object_get(project, "services"), key,
                                             describe_service(project, model, key, value));
         }
-        json_object_foreach(json_object_get(model, "networks"), key, value)
-        {
+        json_object_foreach (json_object_get(model, "networks"), key, value) {
                 if (is_external(value))
                         json_object_set_new(json_object_get(project, "networks"),
                                             find_engine_name(project, key, value, name), json_true());
@@ -471,7 +467,7 @@ static void add_model(json_t *project, const json_t *model)
 
 static json_t *find_docker_directory(void)
 {
-        auto_docker_reply info = docker_call("GET /info", NULL, DOCKER_TIMEOUT);
+        auto_docker_reply info = docker_call("GET /info", nullptr, DOCKER_TIMEOUT);
         const char *path =
                 info.body ? json_get_string(info.body, "DockerRootDir") : container_find_docker_directory();
         char real[PATH_MAX];
@@ -506,12 +502,12 @@ json_t *compose_read_project(const char *name, char *const *files, char why[stat
         for (char *const *file = files; *file; file++)
                 if (!is_file(*file)) {
                         text_format(why, COMPOSE_ERROR_SIZE, "the file %s does not exist", *file);
-                        return NULL;
+                        return nullptr;
                 }
         if (!compose_find_program()) {
                 text_copy(why, COMPOSE_ERROR_SIZE,
                           "Compose is not installed; install the package docker-compose");
-                return NULL;
+                return nullptr;
         }
         json_auto_t *project =
                 json_pack("{s:s, s:s, s:o, s:o, s:{}, s:{}, s:{}, s:{}, s:{}}", "name", name, "program",
@@ -525,5 +521,5 @@ json_t *compose_read_project(const char *name, char *const *files, char why[stat
         json_object_set_new(project, "is_version_1", json_boolean(is_version_1(project)));
         json_auto_t *model = read_model(project, why);
         add_model(project, model);
-        return model && verify_project(project, model, why) ? json_incref(project) : NULL;
+        return model && verify_project(project, model, why) ? json_incref(project) : nullptr;
 }

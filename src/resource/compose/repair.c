@@ -38,8 +38,8 @@ struct survey {
         json_t *absent; /* {SERVICE: true} of those that Compose must start */
 };
 
-static void __attribute__((format(printf, 3, 4)))
-raise_phase(struct watcher *w, enum compose_phase phase, const char *format, ...)
+static void __attribute__((format(printf, 3, 4))) raise_phase(struct watcher *w, enum compose_phase phase,
+                                                              const char *format, ...)
 {
         va_list args;
 
@@ -141,7 +141,7 @@ static void end_up(struct watcher *w)
         cleanup_close(&w->up.pidfd);
         cleanup_close(&w->up.output);
         json_decref(w->up.services);
-        w->up.services = NULL;
+        w->up.services = nullptr;
 }
 
 bool repair_is_starting(const struct watcher *w)
@@ -172,7 +172,7 @@ static bool recreate_without_compose(struct watcher *w)
                 return false;
         end_up(w);
         compose_build_up_command(w->project, true, w->expected, &command);
-        begin_up(w, &command, NULL);
+        begin_up(w, &command, nullptr);
         return true;
 }
 
@@ -197,8 +197,7 @@ bool repair_collect_up(struct watcher *w)
                 raise_phase(w, COMPOSE_START_FAILED, "%s", error);
         else if (status != 0)
                 text_copy(w->event, sizeof(w->event), error);
-        json_object_foreach(w->up.services, service, unused)
-        {
+        json_object_foreach (w->up.services, service, unused) {
                 if (status != 0)
                         count_failure(get_notes(w, service));
                 json_object_del(get_notes(w, service), "down");
@@ -253,8 +252,7 @@ static void choose_services(struct watcher *w, bool is_first_start)
         const char *name;
         json_t *service;
 
-        json_object_foreach(json_object_get(w->project, "services"), name, service)
-        {
+        json_object_foreach (json_object_get(w->project, "services"), name, service) {
                 if (is_first_start || assess_find_entry(w, name) ||
                     assess_has_image(json_get_string(service, "image")))
                         json_object_set_new(w->expected, name, json_true());
@@ -292,8 +290,8 @@ static void resume_containers(struct watcher *w)
         if (json_get_string(w->command, "services")[0])
                 compose_build_up_command(w->project, true, w->expected, &command);
         else
-                compose_build_command(w->project, (char *[]){"up", "-d", "--no-recreate", NULL}, &command);
-        begin_up(w, &command, NULL);
+                compose_build_command(w->project, (char *[]){"up", "-d", "--no-recreate", nullptr}, &command);
+        begin_up(w, &command, nullptr);
 }
 
 static void begin_run(struct watcher *w)
@@ -306,7 +304,7 @@ static void begin_run(struct watcher *w)
         if (has_unnoticed_exit(w) || (!keeps && json_get_bool(w->command, "is_passive")))
                 return;
         json_auto_t *verdict =
-                keeps && w->project && json_array_size(w->containers) > 0 ? NULL : assess_node(w, true);
+                keeps && w->project && json_array_size(w->containers) > 0 ? nullptr : assess_node(w, true);
         if (json_get_bool(verdict, "lacks")) {
                 raise_phase(w, COMPOSE_IMPOSSIBLE, "%s",
                             json_get_string(verdict, json_get_string(verdict, "unusable")[0] ? "unusable"
@@ -322,7 +320,7 @@ static void begin_run(struct watcher *w)
         }
         w->unproven_until = instant_add(instant_now(), HANG_MEMORY); /* A hang may have caused the move. */
         compose_build_up_command(w->project, false, w->expected, &command);
-        begin_up(w, &command, NULL);
+        begin_up(w, &command, nullptr);
         w->up.recreates = true;
 }
 
@@ -332,7 +330,7 @@ static void restart_container(struct survey *s, const json_t *container, const c
 {
         struct watcher *w = s->w;
         json_t *notes = get_notes(w, json_get_string(container, "Id"));
-        auto_docker_reply reply = helper_act_on_container(container, action, NULL);
+        auto_docker_reply reply = helper_act_on_container(container, action, nullptr);
 
         if (why && json_get_integer(notes, "failures") < FAILURES_MAX)
                 text_format(w->event, sizeof(w->event), "service %s %s; restarting its container%s%s",
@@ -457,7 +455,7 @@ static void judge_stopped(struct survey *s, const json_t *container, json_t *not
         /* The engine would have done this at its start, without waiting for any dependency. */
         if (s->w->has_engine_restarted && always_runs && !json_get_bool(s->w->command, "is_passive")) {
                 raise_phase(s->w, COMPOSE_WAITING, "starting the containers, because Docker has restarted");
-                restart_container(s, container, "start", NULL);
+                restart_container(s, container, "start", nullptr);
                 return;
         }
         if (is_being_stopped(container, notes, s->now))
@@ -473,7 +471,7 @@ static void judge_stopped(struct survey *s, const json_t *container, json_t *not
         text_format(why, sizeof(why), "has exited with status %lld", (long long)status);
         raise_phase(s->w, rate_failures(notes, s->now), "service %s %s", service, why);
         if (is_retry_due(s, notes))
-                restart_container(s, container, "start", has_exited && status != 0 ? why : NULL);
+                restart_container(s, container, "start", has_exited && status != 0 ? why : nullptr);
 }
 
 /* Forgets what concerns only the previous run of the container. */
@@ -534,8 +532,7 @@ static bool judge_project(struct watcher *w)
                     !container_is_one_off(json_array_get(w->containers, i)))
                         json_object_set_new(w->expected, container_service(json_array_get(w->containers, i)),
                                             json_true());
-        json_object_foreach(services, name, unused)
-        {
+        json_object_foreach (services, name, unused) {
                 if (json_object_get(w->expected, name))
                         judge_service(&s, name);
         }

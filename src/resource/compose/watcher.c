@@ -98,7 +98,7 @@ static void read_events(struct watcher *w, struct schedule *s)
                 s->used += (size_t)n;
                 for (const char *end; (end = memchr(s->buffer, '\n', s->used));) {
                         size_t length = (size_t)(end + 1 - s->buffer);
-                        json_auto_t *event = json_loadb(s->buffer, length, 0, NULL);
+                        json_auto_t *event = json_loadb(s->buffer, length, 0, nullptr);
                         handle_event(w, s, event);
                         s->used -= length;
                         memmove(s->buffer, end + 1, s->used);
@@ -142,7 +142,7 @@ static bool is_engine_busy(const struct watcher *w)
 {
         if (!w->up.pid)
                 return false;
-        auto_docker_reply reply = docker_call("HEAD /_ping", NULL, DOCKER_TIMEOUT);
+        auto_docker_reply reply = docker_call("HEAD /_ping", nullptr, DOCKER_TIMEOUT);
         return reply.status != 0;
 }
 
@@ -152,7 +152,7 @@ static void refresh_containers(struct watcher *w, struct schedule *s)
 
         if (s->events == -1)
                 subscribe(w, s);
-        json_t *fresh = s->events == -1 ? NULL : docker_inspect_project(w->name, w->engine_error);
+        json_t *fresh = s->events == -1 ? nullptr : docker_inspect_project(w->name, w->engine_error);
         s->refresh_at = instant_add(instant_now(), fresh ? REFRESH_INTERVAL : span_s(1));
         bool is_alive = fresh || is_engine_busy(w);
         if ((w->engine_lost_at.us == INSTANT_NEVER.us) != is_alive)
@@ -230,7 +230,7 @@ void watcher_main(const char *name, const char *cache, char *const *files)
         struct watcher w = {.name = name,
                             .cache = cache,
                             .files = files,
-                            .project = json_load_file(cache, 0, NULL),
+                            .project = json_load_file(cache, 0, nullptr),
                             .taken_paths = json_object(),
                             .engine_lost_at = INSTANT_NEVER,
                             .up = {.pidfd = -1, .output = -1}};

@@ -94,7 +94,7 @@ static const char *resource_status_detail(const struct resource *r)
         struct address *a = resource_get_address(r);
         struct director *d = resource_get_director(r);
         const struct replica_view *copy = resource_get_replica_view(r);
-        const char *detail = r->ops->status_detail ? r->ops->status_detail(r) : NULL;
+        const char *detail = r->ops->status_detail ? r->ops->status_detail(r) : nullptr;
 
         if (resource_independent_failure(r))
                 return resource_independent_failure(r);
@@ -340,7 +340,7 @@ const struct replica_view *engine_get_replica_view(const struct engine *e, int g
         for (size_t i = 0; i < g->count; i++)
                 if (resource_get_replica_view(g->resource[i]))
                         return resource_get_replica_view(g->resource[i]);
-        return NULL;
+        return nullptr;
 }
 
 void engine_begin_shutdown(struct engine *e, void (*on_ended)(void *user), void *user)
@@ -372,11 +372,11 @@ static struct resource_group *take_group_by_name(struct resource_group **old, si
         for (size_t i = 0; i < count; i++) {
                 struct resource_group *g = old[i];
                 if (g && !strcmp(g->name, name)) {
-                        old[i] = NULL;
+                        old[i] = nullptr;
                         return g;
                 }
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Builds the engine's new list of groups for a reload, in the order of `config`. A group that already exists
@@ -422,7 +422,7 @@ int engine_reload(struct engine *e, const struct config *config)
                         resource_group_teardown(old[i]);
                 resource_group_free(old[i]);
         }
-        e->context.next_config = NULL;
+        e->context.next_config = nullptr;
         memcpy(e->group, list, sizeof(list));
         e->group_count = config->group_count;
         e->context.setup.config = config;
@@ -454,7 +454,7 @@ const struct config_group *engine_find_changed_group(const struct config *old, i
                 if (memchr(old->group[i].node, node, old->group[i].node_count) &&
                     engine_group_is_changed(&old->group[i], config))
                         return &old->group[i];
-        return NULL;
+        return nullptr;
 }
 
 bool engine_refuses_reload(const struct engine *e, const struct config *config, char *text, size_t size)
@@ -509,14 +509,14 @@ static const struct resource *find_resource(const struct resource_group *g,
                 if (r->config.kind == config->kind && strcmp(r->config.name, config->name) == 0)
                         return r;
         }
-        return NULL;
+        return nullptr;
 }
 
 struct engine_resource_view engine_get_resource_view(const struct engine *e, int group, size_t i)
 {
         const struct resource_group *g = engine_group(e, group);
         const struct config_resource *config =
-                g->reload_queued ? &e->context.setup.config->group[group].resource[i] : NULL;
+                g->reload_queued ? &e->context.setup.config->group[group].resource[i] : nullptr;
         const struct resource *r = config ? find_resource(g, config) : g->resource[i];
 
         if (config && !r)
@@ -532,7 +532,7 @@ struct engine_resource_view engine_get_resource_view(const struct engine *e, int
             r->state != RESOURCE_STARTING)
                 shown = "failed";
         else if (r->config.stopped)
-                shown = NULL;
+                shown = nullptr;
         return (struct engine_resource_view){
                 .name = r->config.name,
                 .stop_began_us = r->stop_began_us,
@@ -543,7 +543,7 @@ struct engine_resource_view engine_get_resource_view(const struct engine *e, int
                          : shown                              ? shown
                                                               : resource_state_name(r->state),
                 .stray = resource_group_is_stray_resource(g, r),
-                .freeze_blocker = r->ops->freeze_blocker ? r->ops->freeze_blocker(r) : NULL,
+                .freeze_blocker = r->ops->freeze_blocker ? r->ops->freeze_blocker(r) : nullptr,
                 .text = config && !resource_matches_config(r, config)
                                 ? "this resource was changed by a reload that has not taken effect yet"
                         : is_retried ? g->reason
@@ -560,7 +560,7 @@ struct director *engine_get_director(const struct engine *e, int group, size_t i
                 if (d && i-- == 0)
                         return d;
         }
-        return NULL;
+        return nullptr;
 }
 
 bool engine_is_restarting(const struct engine *e, int group)
@@ -707,5 +707,5 @@ struct address *engine_get_address(const struct engine *e, int group, size_t i)
                 if (a && i-- == 0)
                         return a;
         }
-        return NULL;
+        return nullptr;
 }

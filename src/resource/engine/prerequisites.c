@@ -61,7 +61,7 @@ static void get_systemd_unit_mount_point(const char *unit, char path[static PATH
         *path++ = '/';
         for (; unit < end; unit++) {
                 if (end - unit >= 4 && strncmp(unit, "\\x", 2) == 0) {
-                        *path++ = (char)strtol((char[]){unit[2], unit[3], '\0'}, NULL, 16);
+                        *path++ = (char)strtol((char[]){unit[2], unit[3], '\0'}, nullptr, 16);
                         unit += 3;
                 } else {
                         *path++ = (char)(*unit == '-' ? '/' : *unit);
@@ -111,7 +111,7 @@ static bool add_mount_point(struct prerequisites_probe *probe, size_t *count, co
         if (!list)
                 return false;
         probe->mount_points = list;
-        list[*count + 1] = NULL;
+        list[*count + 1] = nullptr;
         list[*count] = strdup(path);
         return list[(*count)++];
 }
@@ -167,11 +167,11 @@ static struct probe_job *job_new(const struct resource *r, const struct prerequi
         struct probe_job *job = calloc(1, sizeof(*job));
 
         if (!job)
-                return NULL;
+                return nullptr;
         struct prerequisites_probe *probe = &job->probe;
         job->loop = r->context->setup.loop;
         probe->list = calloc(count + 1, sizeof(*list));
-        probe->mount_points = resource_strv_copy(NULL);
+        probe->mount_points = resource_strv_copy(nullptr);
         probe->environment = resource_build_environment(r, false);
         bool complete = probe->list && probe->mount_points && probe->environment &&
                         collect_provided_directories(probe, r);
@@ -185,7 +185,7 @@ static struct probe_job *job_new(const struct resource *r, const struct prerequi
         if (complete)
                 return job;
         job_free(job);
-        return NULL;
+        return nullptr;
 }
 
 static void run_probe(void *user)
@@ -201,7 +201,7 @@ static void on_probe_done(void *user)
         const struct prerequisite *unmet = job->probe.unmet;
 
         if (job->owner) {
-                job->owner->job = NULL;
+                job->owner->job = nullptr;
                 if (unmet)
                         readiness_record_failure(&job->owner->readiness, instant_now(),
                                                  prerequisite_problem_types[unmet->type], "%s",
@@ -269,7 +269,7 @@ static void check_optional_prerequisites(struct prerequisites **check, struct re
 {
         if (count == 0) {
                 prerequisites_free(*check);
-                *check = NULL;
+                *check = nullptr;
                 return;
         }
         struct resource last = {.context = world, .config = {.kind = RESOURCE_NONE}};
@@ -294,7 +294,7 @@ void prerequisites_check_group(struct prerequisites **check, struct resource_con
         for (int with_user = 0; with_user <= 1; with_user++)
                 for (size_t i = 0; i < group->check_count; i++) {
                         const struct check_command *c = &group->check[i].command;
-                        if (group->check[i].type != CHECK_COMMAND || (c->user != NULL) != with_user)
+                        if (group->check[i].type != CHECK_COMMAND || (c->user != nullptr) != with_user)
                                 continue;
                         if (c->user)
                                 list[count++] = (struct prerequisite){PREREQUISITE_RUN_AS, c->user};
@@ -366,10 +366,10 @@ bool prerequisites_are_met(const struct prerequisites *check)
 
 void prerequisites_free(struct prerequisites *check)
 {
-        struct probe_job *job = check ? check->job : NULL;
+        struct probe_job *job = check ? check->job : nullptr;
 
         if (job && job->thread) {
-                job->owner = NULL;
+                job->owner = nullptr;
         } else if (job) {
                 LL_DELETE(job_queue, job);
                 job_free(job);

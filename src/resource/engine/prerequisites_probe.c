@@ -42,8 +42,8 @@ struct path_lookup {
         struct stat status;
 };
 
-static bool __attribute__((format(printf, 2, 3)))
-set_failure_cause(struct prerequisites_probe *p, const char *format, ...)
+static bool __attribute__((format(printf, 2, 3))) set_failure_cause(struct prerequisites_probe *p,
+                                                                    const char *format, ...)
 {
         va_list args;
 
@@ -71,7 +71,7 @@ static bool is_path_within_any(const char *path, char *const *directories)
 
 static bool is_system_path(const char *path)
 {
-        return is_path_within_any(path, (char *[]){"/usr", "/bin", "/sbin", "/lib", "/etc", NULL});
+        return is_path_within_any(path, (char *[]){"/usr", "/bin", "/sbin", "/lib", "/etc", nullptr});
 }
 
 static bool is_group_member(const struct account *a, gid_t group)
@@ -101,7 +101,7 @@ static bool may_execute(const struct account *a, const struct path_lookup *l)
         if (l->status.st_uid == a->uid)
                 return mode & S_IXUSR;
         return (mode & (is_group_member(a, l->status.st_gid) ? S_IXGRP : S_IXOTH)) ||
-               getxattr(l->path, "system.posix_acl_access", NULL, 0) > 0;
+               getxattr(l->path, "system.posix_acl_access", nullptr, 0) > 0;
 }
 
 /* Resolves the symbolic link at the end of l->path. Removes the link from l->path, and writes its target
@@ -177,7 +177,7 @@ static bool will_path_be_provided(const struct prerequisites_probe *p, const str
 
         /* The configuration may name a mount point through a symbolic link. */
         for (char *const *name = p->mount_points; *name; name++) {
-                resolve_path(*name, NULL, &(struct account){0}, &mount_point);
+                resolve_path(*name, nullptr, &(struct account){0}, &mount_point);
                 if ((!mount_point.error || mount_point.parent_exists) &&
                     is_path_within(l->path, mount_point.path))
                         return true;
@@ -241,7 +241,7 @@ static bool check_interpreter(struct prerequisites_probe *p, const struct accoun
 
         if (!interpreter || interpreter[0] != '/')
                 return true;
-        const char *argument = strtok_r(NULL, " \t", &line);
+        const char *argument = strtok_r(nullptr, " \t", &line);
         bool uses_env = argument && strcmp(strrchr(interpreter, '/'), "/env") == 0 && argument[0] != '-' &&
                         !strpbrk(argument, "=/");
         if (strchr(uses_env ? argument : interpreter, '\r'))

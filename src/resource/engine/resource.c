@@ -64,7 +64,7 @@ char **resource_strv_copy(char *const *strings)
                 copy[i] = strdup(strings[i]);
                 if (!copy[i]) {
                         argv_free(copy);
-                        return NULL;
+                        return nullptr;
                 }
         }
         return copy;
@@ -108,7 +108,7 @@ const struct config_group *resource_find_group(const struct resource *r)
         const struct config *c = r->context->setup.config;
         int g = config_find_group(c, r->group);
 
-        return g < 0 ? NULL : &c->group[g];
+        return g < 0 ? nullptr : &c->group[g];
 }
 
 bool resource_is_allowed_on(const struct resource *r, int node)
@@ -161,7 +161,7 @@ static bool copy_config_string_lists(struct config_resource *config)
 
         for (size_t i = 0; (list = config_resource_string_list(config, i)); i++) {
                 *list = resource_strv_copy(*list);
-                complete &= *list != NULL;
+                complete &= *list != nullptr;
         }
         return complete;
 }
@@ -180,7 +180,7 @@ int resource_new(struct resource_context *world, const char *group, const struct
         r->context = world;
         r->config = *config;
         if (config->kind == RESOURCE_OCF)
-                r->config.ocf.parameter_place = NULL;
+                r->config.ocf.parameter_place = nullptr;
         r->on_event = on_event;
         r->user = user;
         text_copy(r->group, sizeof(r->group), group);
@@ -354,9 +354,9 @@ bool resource_is_peer_absent(const struct resource *r, int node)
                (s->is_cut_off && s->is_cut_off(s->user, r->group, node));
 }
 
-static void __attribute__((format(printf, 4, 0)))
-report_event(struct resource *r, enum resource_event event, const char *separator, const char *format,
-             va_list args)
+static void __attribute__((format(printf, 4, 0))) report_event(struct resource *r, enum resource_event event,
+                                                               const char *separator, const char *format,
+                                                               va_list args)
 {
         char text[RESOURCE_TEXT_SIZE], message[RESOURCE_MESSAGE_SIZE];
 
@@ -429,5 +429,5 @@ void resource_report_stop_timeout_kill(struct resource *r)
 
         text_format(why, sizeof(why), "it is hung, and did not stop within %s",
                     span_format(choose_stop_timeout(r), time));
-        resource_report_kill(r, NULL, r->hung_checks ? why : "it did not stop within its stop-timeout");
+        resource_report_kill(r, nullptr, r->hung_checks ? why : "it did not stop within its stop-timeout");
 }

@@ -41,7 +41,7 @@ static void on_started(void *user, const struct action_result *result)
 {
         struct resource_context *context = user;
 
-        context->sentinel.start = NULL;
+        context->sentinel.start = nullptr;
         text_copy(context->sentinel.failure, sizeof(context->sentinel.failure),
                   action_succeeded(result) ? "" : result->text);
 }
@@ -62,9 +62,9 @@ static void start_sentinel(struct resource_context *context)
                         context->sentinel.program,
                         (char *)context->setup.run_dir,
                         pid,
-                        NULL};
+                        nullptr};
         const struct action_request request = {.argv = argv,
-                                               .env = (char *[]){CHILD_PATH_VARIABLE, NULL},
+                                               .env = (char *[]){CHILD_PATH_VARIABLE, nullptr},
                                                .cgroup = "",
                                                .timeout = START_TIMEOUT};
 
@@ -89,9 +89,9 @@ void sentinel_init(struct resource_context *context)
 /* Returns NULL unless haven-sentinel has to watch the resource while it runs. */
 static const struct config_group *find_watched_group(const struct resource *r)
 {
-        const struct config_group *g = is_watched(r) ? resource_find_group(r) : NULL;
+        const struct config_group *g = is_watched(r) ? resource_find_group(r) : nullptr;
 
-        return g && !g->everywhere ? g : NULL;
+        return g && !g->everywhere ? g : nullptr;
 }
 
 void sentinel_prepare(const struct resource *r)
@@ -103,7 +103,7 @@ void sentinel_prepare(const struct resource *r)
 void sentinel_add_program(struct resource *r, const char *cgroup)
 {
         if (cgroup[0])
-                sentinel_add_cgroups(r, (const char *[]){cgroup, NULL});
+                sentinel_add_cgroups(r, (const char *[]){cgroup, nullptr});
 }
 
 void sentinel_add_cgroups(struct resource *r, const char *const *cgroups)

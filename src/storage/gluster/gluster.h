@@ -33,7 +33,7 @@ struct gluster_params {
 void __attribute__((format(printf, 1, 2))) gluster_report_progress(const char *format, ...);
 
 /* Runs `gluster WORDS...` with at most twelve arguments. Returns the same as child_run_tool(). */
-#define GLUSTER_CLI(text, ...) gluster_run_cli((text), (char *[]){__VA_ARGS__, NULL})
+#define GLUSTER_CLI(text, ...) gluster_run_cli((text), (char *[]){__VA_ARGS__, nullptr})
 int gluster_run_cli(char text[static GLUSTER_OUTPUT_SIZE], char *const *words);
 
 /* Returns true if this node's brick is missing or was wiped: the node should have a brick, but the brick

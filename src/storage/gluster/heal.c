@@ -42,10 +42,10 @@ void gluster_parse_brick_nodes(struct gluster_params *params, const char *info)
 {
         size_t place = 0;
 
-        for (const char *line = info; line; line = strchr(line, '\n') ? strchr(line, '\n') + 1 : NULL) {
+        for (const char *line = info; line; line = strchr(line, '\n') ? strchr(line, '\n') + 1 : nullptr) {
                 const char *message = text_skip_prefix(line, "Brick");
                 const char *brick =
-                        message && isdigit((unsigned char)*message) ? strstr(message, ": ") : NULL;
+                        message && isdigit((unsigned char)*message) ? strstr(message, ": ") : nullptr;
                 int node = brick && place < BRICK_COUNT ? find_brick_node(params, brick + 2) : -1;
                 if (node >= (int)place)
                         move_node_to_index(params, place++, (size_t)node);
@@ -55,7 +55,7 @@ void gluster_parse_brick_nodes(struct gluster_params *params, const char *info)
 static void update_maximum(unsigned long long *count, const char *number)
 {
         /* Gluster prints "-" if it has no count, which parses as 0. */
-        unsigned long long n = strtoull(number, NULL, 10);
+        unsigned long long n = strtoull(number, nullptr, 10);
 
         if (n > *count)
                 *count = n;

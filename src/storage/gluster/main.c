@@ -74,7 +74,7 @@ static bool is_mount_responding(const struct gluster_params *params)
 {
         static char text[GLUSTER_OUTPUT_SIZE];
 
-        return child_run_tool((char *[]){"/usr/bin/stat", "-f", (char *)params->mount, NULL}, span_s(15),
+        return child_run_tool((char *[]){"/usr/bin/stat", "-f", (char *)params->mount, nullptr}, span_s(15),
                               text, GLUSTER_OUTPUT_SIZE) == 0;
 }
 
@@ -82,7 +82,7 @@ static void make_directory(const char *path)
 {
         char part[512];
 
-        for (const char *at = path + 1; at; at = strchr(at, '/') ? strchr(at, '/') + 1 : NULL) {
+        for (const char *at = path + 1; at; at = strchr(at, '/') ? strchr(at, '/') + 1 : nullptr) {
                 text_format(part, sizeof(part), "%.*s", (int)(at - path) + (int)strcspn(at, "/"), path);
                 if (mkdir(part, 0755) == -1 && errno != EEXIST)
                         agent_fail(AGENT_FAILED, "cannot create %s: %s", part, strerror(errno));
@@ -107,7 +107,7 @@ static void mount_volume(const struct gluster_params *params)
         if (params->options[0])
                 text_format(options + n, sizeof(options) - n, ",%s", params->options);
         text_format(from, sizeof(from), "%s:/%s", params->address[params->self], params->volume);
-        char *argv[] = {"/bin/mount", "-t", "glusterfs", "-o", options, from, (char *)params->mount, NULL};
+        char *argv[] = {"/bin/mount", "-t", "glusterfs", "-o", options, from, (char *)params->mount, nullptr};
         /* Retry, because the volume's servers may still be starting. */
         for (int i = 0; child_run_tool(argv, span_s(60), text, GLUSTER_OUTPUT_SIZE) != 0; i++) {
                 if (i == MOUNT_RETRIES)
@@ -184,7 +184,7 @@ static void stop_resource(struct gluster_params *params)
 bool gluster_is_brick_lost(const struct gluster_params *params)
 {
         return params->self < BRICK_COUNT &&
-               getxattr(params->brick, "trusted.glusterfs.volume-id", NULL, 0) == -1 && errno == ENODATA;
+               getxattr(params->brick, "trusted.glusterfs.volume-id", nullptr, 0) == -1 && errno == ENODATA;
 }
 
 /* Reports offline bricks, files that need healing, and files in split brain as problems. Files that need
@@ -249,8 +249,8 @@ static void parse_node_list(struct gluster_params *params, const char *self)
 
         text_copy(text, sizeof(text), agent_get_parameter("OCF_RESKEY_nodes"));
         for (char *name = strtok_r(text, " ", &rest); name && params->count < GLUSTER_NODES_MAX;
-             name = strtok_r(NULL, " ", &rest)) {
-                const char *address = strtok_r(NULL, " ", &rest);
+             name = strtok_r(nullptr, " ", &rest)) {
+                const char *address = strtok_r(nullptr, " ", &rest);
                 if (!address)
                         break;
                 if (strcmp(name, self) == 0)
@@ -270,7 +270,7 @@ int main(int argc, char **argv)
                                         .options = agent_get_parameter("OCF_RESKEY_options"),
                                         .has_arbiter_brick =
                                                 agent_get_parameter("OCF_RESKEY_arbiter")[0] == '1'};
-        long long ms = strtoll(agent_get_parameter("OCF_RESKEY_CRM_meta_timeout"), NULL, 10);
+        long long ms = strtoll(agent_get_parameter("OCF_RESKEY_CRM_meta_timeout"), nullptr, 10);
 
         parse_node_list(&params, agent_get_parameter("OCF_RESKEY_CRM_meta_on_node"));
         if (!params.volume[0] || params.count < BRICK_COUNT) {

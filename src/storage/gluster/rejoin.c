@@ -147,9 +147,9 @@ static void write_file_or_fail(const char *path, const char *text)
 static int get_gluster_operating_version(void)
 {
         static char text[GLUSTER_OUTPUT_SIZE];
-        const char *number = GLUSTER_CLI(text, "--version") == 0 ? strstr(text, "glusterfs ") : NULL;
+        const char *number = GLUSTER_CLI(text, "--version") == 0 ? strstr(text, "glusterfs ") : nullptr;
 
-        return number ? (int)strtol(number + strlen("glusterfs "), NULL, 10) * 10000 : 0;
+        return number ? (int)strtol(number + strlen("glusterfs "), nullptr, 10) * 10000 : 0;
 }
 
 /* Stops the glusterd that haven has started. Returns false if a glusterd still responds afterwards, which

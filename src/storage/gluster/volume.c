@@ -77,8 +77,8 @@ void gluster_daemon_start_locked(void)
                 (void)mkdir(own[i], 0755);
         /* A failed start is not fatal at once. systemd may be starting glusterd at the same time, in which
          * case one instance fails and the other one soon responds. */
-        bool began =
-                child_run_tool((char *[]){GLUSTERD_PATH, NULL}, span_s(60), text, GLUSTER_OUTPUT_SIZE) == 0;
+        bool began = child_run_tool((char *[]){GLUSTERD_PATH, nullptr}, span_s(60), text,
+                                    GLUSTER_OUTPUT_SIZE) == 0;
         while (!gluster_daemon_is_responding()) {
                 if (!began && tries++ == START_POLLS_MAX)
                         agent_fail(AGENT_FAILED, "glusterd failed to start: %.300s", text);
@@ -109,7 +109,7 @@ struct gluster_process {
 static bool is_helper_starting_volume(const struct gluster_process *p)
 {
         auto_free char **arguments =
-                strcmp(p->name, "haven-gluster") == 0 ? proc_read_arguments(p->pid) : NULL;
+                strcmp(p->name, "haven-gluster") == 0 ? proc_read_arguments(p->pid) : nullptr;
 
         return arguments && arguments[0] && arguments[1] && strcmp(arguments[1], "start") == 0;
 }
@@ -294,7 +294,7 @@ static void run_cli_with_retries(char *const *words)
         }
 }
 
-#define GLUSTER_CLI_RETRY(...) run_cli_with_retries((char *[]){__VA_ARGS__, NULL})
+#define GLUSTER_CLI_RETRY(...) run_cli_with_retries((char *[]){__VA_ARGS__, nullptr})
 
 static void create_volume(const struct gluster_params *params)
 {

@@ -133,7 +133,7 @@ static int run_renewal_loop(const void *user)
 
 void claim_renewer_start(const struct mount_params *params)
 {
-        fflush(NULL);
+        fflush(nullptr);
         pid_t pid = child_fork(run_renewal_loop, params);
         if (pid < 0)
                 agent_fail(

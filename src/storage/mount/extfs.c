@@ -60,7 +60,8 @@ static bool is_fsck_needed(const uint8_t *super)
 
         return (state & STATE_ERROR) || (!journal && !(state & STATE_VALID)) ||
                (max_mount_count > 0 && load_le16(super + SB_MOUNT_COUNT) >= max_mount_count) ||
-               (interval > 0 && (int64_t)load_le32(super + SB_LAST_CHECK) + interval < (int64_t)time(NULL));
+               (interval > 0 &&
+                (int64_t)load_le32(super + SB_LAST_CHECK) + interval < (int64_t)time(nullptr));
 }
 
 static void read_mmp_block(int fd, uint64_t at, uint8_t *bytes, struct extfs_state *e)

@@ -222,7 +222,7 @@ static bool uses_detached_mount(pid_t pid, dev_t device)
                      is_path_on_device(dirfd(d), "../root", device);
         for (const struct dirent *entry; !found && (entry = directory_next(d));)
                 found = entry->d_name[0] != '.' && is_path_on_device(dirfd(d), entry->d_name, device);
-        return found || has_mapped_file_on_device(pid, device, NULL) ||
+        return found || has_mapped_file_on_device(pid, device, nullptr) ||
                unix_sockets_any_match(pid, is_on_device, &device);
 }
 
@@ -344,7 +344,7 @@ void holders_send_signal(const struct holder_process *h, dev_t device, int numbe
          * PID. */
         if (uses_file_system(h->pid, device) || uses_detached_mount(h->pid, device) ||
             has_block_device_open(h->pid, device))
-                syscall(SYS_pidfd_send_signal, fd, number, NULL, 0);
+                syscall(SYS_pidfd_send_signal, fd, number, nullptr, 0);
 }
 
 /* --- Use by the kernel --- */
@@ -355,7 +355,7 @@ static bool find_loop_device(const char *point, char *text, size_t size)
         char file[PATH_MAX];
         bool is = false;
 
-        if (glob("/sys/block/loop*/loop/backing_file", 0, NULL, &found) != 0)
+        if (glob("/sys/block/loop*/loop/backing_file", 0, nullptr, &found) != 0)
                 return false;
         for (size_t i = 0; i < found.gl_pathc && !is; i++) {
                 (void)file_read_line(found.gl_pathv[i], file, sizeof(file));

@@ -30,9 +30,9 @@ static bool parse_lvs_output(const char *message, struct logical_volume *v)
 bool logical_volume_find(const char *device, struct logical_volume *ret_volume)
 {
         char message[MOUNT_PROGRAM_OUTPUT_SIZE];
-        char *argv[] = {LVM_PATH,       "lvs", "--foreign", "--noheadings",
-                        "--separator",  "|",   "-o",        "vg_name,lv_name,vg_systemid",
-                        (char *)device, NULL};
+        char *argv[] = {LVM_PATH,       "lvs",  "--foreign", "--noheadings",
+                        "--separator",  "|",    "-o",        "vg_name,lv_name,vg_systemid",
+                        (char *)device, nullptr};
         struct stat st;
 
         *ret_volume = (struct logical_volume){0};
@@ -59,7 +59,7 @@ static const char *volume_group_name(const struct logical_volume *v, char group[
  * Stores the last one in `disk`. */
 static int count_disks(char *const *argv, char disk[static VOLUME_NAME_SIZE])
 {
-        char message[MOUNT_PROGRAM_OUTPUT_SIZE], *save = NULL;
+        char message[MOUNT_PROGRAM_OUTPUT_SIZE], *save = nullptr;
         int count = 0;
 
         disk[0] = '\0';
@@ -68,7 +68,7 @@ static int count_disks(char *const *argv, char disk[static VOLUME_NAME_SIZE])
                 agent_fail(AGENT_FAILED, "cannot determine the physical volume of %s: %s",
                            argv[TARGET_ARG_INDEX], message);
         }
-        for (char *word = strtok_r(message, " ,", &save); word; word = strtok_r(NULL, " ,", &save)) {
+        for (char *word = strtok_r(message, " ,", &save); word; word = strtok_r(nullptr, " ,", &save)) {
                 word[strcspn(word, "(")] = '\0';
                 if (!text_starts_with(word, "/dev/") || strcmp(word, disk) == 0)
                         continue;
@@ -81,7 +81,8 @@ static int count_disks(char *const *argv, char disk[static VOLUME_NAME_SIZE])
 dev_t logical_volume_get_disk(const struct logical_volume *v)
 {
         char group[VOLUME_NAME_SIZE], disk[VOLUME_NAME_SIZE];
-        char *own[] = {LVM_PATH, "lvs", "--foreign", "--noheadings", "-o", "devices", (char *)v->name, NULL};
+        char *own[] = {LVM_PATH, "lvs",     "--foreign",     "--noheadings",
+                       "-o",     "devices", (char *)v->name, nullptr};
         char *all[] = {LVM_PATH,
                        "vgs",
                        "--foreign",
@@ -89,7 +90,7 @@ dev_t logical_volume_get_disk(const struct logical_volume *v)
                        "-o",
                        "pv_name",
                        (char *)volume_group_name(v, group),
-                       NULL};
+                       nullptr};
         struct stat st;
         int count = count_disks(own, disk);
 
@@ -112,12 +113,13 @@ static void take_over_volume_group(const struct mount_params *params, const stru
 {
         char message[MOUNT_PROGRAM_OUTPUT_SIZE], group[VOLUME_NAME_SIZE], before[VOLUME_NAME_SIZE + 32],
                 own[VOLUME_NAME_SIZE] = "";
-        char *ask[] = {LVM_PATH, "systemid", NULL};
+        char *ask[] = {LVM_PATH, "systemid", nullptr};
         char *take[] = {LVM_PATH, "vgchange",   "-y", "--config",
                         before,   "--systemid", own,  (char *)volume_group_name(v, group),
-                        NULL};
+                        nullptr};
 
-        const char *at = mount_run_capture_stdout(ask, message) == 0 ? strstr(message, "system ID:") : NULL;
+        const char *at =
+                mount_run_capture_stdout(ask, message) == 0 ? strstr(message, "system ID:") : nullptr;
         if (at)
                 sscanf(at, "system ID: %127s", own);
         if (strcmp(own, v->system_id) == 0)
@@ -143,9 +145,9 @@ static void take_over_volume_group(const struct mount_params *params, const stru
 void logical_volume_activate(const struct mount_params *params, const struct logical_volume *v)
 {
         char message[MOUNT_PROGRAM_OUTPUT_SIZE];
-        char *activate[] = {LVM_PATH, "lvchange", "-ay", "-K", (char *)v->name, NULL};
-        char *again[] = {LVM_PATH, "lvchange", "--refresh", (char *)v->name, NULL};
-        char *make_names[] = {LVM_PATH, "vgmknodes", NULL};
+        char *activate[] = {LVM_PATH, "lvchange", "-ay", "-K", (char *)v->name, nullptr};
+        char *again[] = {LVM_PATH, "lvchange", "--refresh", (char *)v->name, nullptr};
+        char *make_names[] = {LVM_PATH, "vgmknodes", nullptr};
         bool was_active = access(params->device, F_OK) == 0;
 
         if (v->system_id[0])
@@ -167,7 +169,7 @@ void logical_volume_activate(const struct mount_params *params, const struct log
 bool logical_volume_deactivate(const char *name, char message[static MOUNT_PROGRAM_OUTPUT_SIZE])
 {
         char path[VOLUME_NAME_SIZE + 16];
-        char *argv[] = {LVM_PATH, "lvchange", "-an", path, NULL};
+        char *argv[] = {LVM_PATH, "lvchange", "-an", path, nullptr};
 
         text_format(path, sizeof(path), "/dev/mapper/%s", name);
         return mount_run_program(argv, message) == 0;

@@ -89,9 +89,9 @@ void luks_open(const struct mount_params *params, const char *name)
                         "luks",
                         (char *)params->device,
                         (char *)name,
-                        params->key[0] ? "--key-file" : NULL,
+                        params->key[0] ? "--key-file" : nullptr,
                         (char *)params->key,
-                        NULL};
+                        nullptr};
         pid_t pid;
 
         if (access(CRYPTSETUP_PATH, X_OK) == -1)
@@ -141,11 +141,11 @@ static void run_key_test(const struct mount_params *params, struct key_test *tes
                         "--key-file",
                         (char *)params->key,
                         (char *)params->device,
-                        NULL};
+                        nullptr};
         int lock = begin_key_test(params);
 
         test->status = mount_run_program(argv, test->output);
-        test->time_s = time(NULL);
+        test->time_s = time(nullptr);
         if (!test->output[0])
                 text_format(test->output, MOUNT_PROGRAM_OUTPUT_SIZE, "cryptsetup ended with status %d",
                             (int)test->status);
@@ -154,7 +154,7 @@ static void run_key_test(const struct mount_params *params, struct key_test *tes
 
 static bool is_cached_test_valid(const struct key_test *last, const struct key_test *test)
 {
-        int64_t age_s = time(NULL) - last->time_s;
+        int64_t age_s = time(nullptr) - last->time_s;
 
         return memcmp(&last->input, &test->input, sizeof(test->input)) == 0 &&
                (last->status == 0 || last->status == EXIT_WRONG_KEY ||
@@ -193,7 +193,7 @@ bool luks_test_key(const struct mount_params *params, const uint8_t header[stati
 
 bool luks_close(const char *name, char message[static MOUNT_PROGRAM_OUTPUT_SIZE])
 {
-        char *argv[] = {CRYPTSETUP_PATH, "close", (char *)name, NULL};
+        char *argv[] = {CRYPTSETUP_PATH, "close", (char *)name, nullptr};
 
         return mount_run_program(argv, message) == 0;
 }

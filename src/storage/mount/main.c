@@ -162,7 +162,7 @@ uint64_t mount_state_find_shared_disk_key(const struct mount_params *params)
                     params->state_path);
         auto_closedir DIR *d = slash && params->claim && !params->lease[0] && params->device_number
                                        ? opendir(directory)
-                                       : NULL;
+                                       : nullptr;
         while (d && !found && (e = readdir(d))) {
                 if (!is_state_file_of_same_group(slash + 1, e->d_name))
                         continue;
@@ -267,7 +267,7 @@ static void check_ext4_errors(const struct mount_params *params)
  * not used, because it would hang on a file system that is frozen for a snapshot. */
 static void check_fs_shutdown(const struct mount_params *params)
 {
-        if (getxattr(params->directory, "user.haven", NULL, 0) == -1 && errno == EIO)
+        if (getxattr(params->directory, "user.haven", nullptr, 0) == -1 && errno == EIO)
                 agent_fail(AGENT_FAILED,
                            "the kernel has shut down the file system on %s after an error; see dmesg",
                            params->directory);
@@ -285,9 +285,9 @@ static void monitor_mount(struct mount_params *params)
         bool is_here = e && (params->device_number ? mount_matches_device(e, params->device_number)
                                                    : text_starts_with(e->source, "/dev/"));
         const struct mount_entry *elsewhere =
-                params->device_number ? mount_find_by_device(&t, params->device_number) : NULL;
+                params->device_number ? mount_find_by_device(&t, params->device_number) : nullptr;
         const struct mount_entry *listed = is_here ? e : elsewhere,
-                                 *cover = listed ? mount_find_overmount(&t, listed) : NULL;
+                                 *cover = listed ? mount_find_overmount(&t, listed) : nullptr;
         if (cover)
                 agent_fail(
                         AGENT_FAILED,

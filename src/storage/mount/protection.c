@@ -64,7 +64,7 @@ static enum mmp_activity observe_mmp_block(int device, const struct extfs_state 
 static void clear_stale_mmp(const struct mount_params *params, int device, const struct extfs_state *e)
 {
         char message[MOUNT_PROGRAM_OUTPUT_SIZE];
-        char *argv[] = {"/sbin/tune2fs", "-f", "-E", "clear_mmp", (char *)params->source, NULL};
+        char *argv[] = {"/sbin/tune2fs", "-f", "-E", "clear_mmp", (char *)params->source, nullptr};
 
         /* If a SCSI reservation excludes the other host, that host cannot write, so skip the wait for a
          * change of the multiple mount protection block. */

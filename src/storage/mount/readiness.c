@@ -76,8 +76,8 @@ static int read_device_header(const char *device, uint8_t *head)
  * it. With --readonly, LVM takes no locks. */
 static bool is_inactive_volume(const char *device)
 {
-        char message[MOUNT_PROGRAM_OUTPUT_SIZE],
-                *argv[] = {LVM_PATH, "lvs", "--readonly", "--foreign", "-o", "lv_name", (char *)device, NULL};
+        char message[MOUNT_PROGRAM_OUTPUT_SIZE], *argv[] = {LVM_PATH, "lvs",     "--readonly",   "--foreign",
+                                                            "-o",     "lv_name", (char *)device, nullptr};
 
         if (config_lvm_prefix_length(device) == 0 || access(device, F_OK) == 0)
                 return false;
@@ -160,7 +160,7 @@ static bool is_fs_type_registered(const char *type)
 static bool can_load_module(const char *type)
 {
         char alias[128], message[MOUNT_PROGRAM_OUTPUT_SIZE],
-                *argv[] = {MODPROBE_PATH, "--dry-run", alias, NULL};
+                *argv[] = {MODPROBE_PATH, "--dry-run", alias, nullptr};
 
         if (access("/proc/modules", F_OK) == -1)
                 return false;

@@ -126,8 +126,8 @@ int scsi_read_reservation(int fd, struct scsi_reservation *ret_holder)
 static int persistent_reserve_out(int fd, enum scsi_service_action what, uint64_t key, uint64_t other,
                                   uint8_t flags)
 {
-        uint8_t command[10] = {OPCODE_RESERVE_OUT, (uint8_t)what,
-                               SCSI_WRITE_EXCLUSIVE_REG_ONLY, [8] = PARAMETER_LIST_SIZE};
+        uint8_t command[10] = {OPCODE_RESERVE_OUT, (uint8_t)what, SCSI_WRITE_EXCLUSIVE_REG_ONLY,
+                               [8] = PARAMETER_LIST_SIZE};
         uint8_t bytes[PARAMETER_LIST_SIZE] = {0};
         struct writer w;
 
@@ -185,8 +185,8 @@ static size_t count_partitions(const char *directory)
         return count;
 }
 
-static int __attribute__((format(printf, 3, 4)))
-set_error(const struct path_search *s, int error, const char *format, ...)
+static int __attribute__((format(printf, 3, 4))) set_error(const struct path_search *s, int error,
+                                                           const char *format, ...)
 {
         va_list args;
 

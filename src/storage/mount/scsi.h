@@ -60,5 +60,6 @@ struct scsi_paths {
 /* Opens all paths that can be opened. Returns 0, or a negative errno with an explanation in `why`. Fails if
  * there is no usable path, if the device spans several disks, or if the disk has other partitions, which a
  * reservation would also block. */
-[[nodiscard]] int scsi_paths_open(dev_t device, struct scsi_paths *ret_paths, char why[static SCSI_PATHS_ERROR_SIZE]);
+[[nodiscard]] int scsi_paths_open(dev_t device, struct scsi_paths *ret_paths,
+                                  char why[static SCSI_PATHS_ERROR_SIZE]);
 void scsi_paths_close(struct scsi_paths *p);

@@ -60,7 +60,7 @@ static bool is_already_mounted(const struct mount_params *params)
         const struct mount_entry *at = mount_find_visible_at(&t, params->directory),
                                  *of = mount_find_by_device(&t, params->device_number);
         bool is = at && mount_matches_device(at, params->device_number);
-        const struct mount_entry *below = is ? NULL : mount_find_visible_below(&t, params->directory);
+        const struct mount_entry *below = is ? nullptr : mount_find_visible_below(&t, params->directory);
         if (!is && of)
                 agent_fail(AGENT_FAILED, "%s is already mounted on %s, outside of haven; run 'umount %s'",
                            params->device, of->point, of->point);
@@ -170,7 +170,7 @@ static int copy_fsck_progress(const void *user)
 static void run_fsck(const struct mount_params *params)
 {
         char message[MOUNT_PROGRAM_OUTPUT_SIZE], to[16];
-        char *argv[] = {"/sbin/e2fsck", "-p", "-C", to, (char *)params->source, NULL};
+        char *argv[] = {"/sbin/e2fsck", "-p", "-C", to, (char *)params->source, nullptr};
         int progress[2];
 
         mount_state_write("checking");
@@ -238,7 +238,7 @@ static void mount_file_system(const struct mount_params *params)
         argv[n++] = "--";
         argv[n++] = (char *)params->source;
         argv[n++] = (char *)params->directory;
-        argv[n] = NULL;
+        argv[n] = nullptr;
         if (mount_run_program(argv, message) == 0)
                 return;
         if (!privilege_has_capability(CAP_SYS_ADMIN)) {

@@ -80,7 +80,7 @@ static void add_device_numbers_from_sysfs(struct loop_device *loop, const char *
         glob_t found;
 
         text_format(pattern, sizeof(pattern), SYS_BLOCK_DIR "%s/%s", loop->node + strlen("/dev/"), suffix);
-        if (glob(pattern, 0, NULL, &found) != 0)
+        if (glob(pattern, 0, nullptr, &found) != 0)
                 return;
         for (size_t i = 0; i < found.gl_pathc && loop->count < LOOP_DEVICES_MAX; i++) {
                 read_line(found.gl_pathv[i], text, sizeof(text));
@@ -207,7 +207,7 @@ static void wait_for_other_groups_to_unmount(const struct mount_params *params, 
 static bool report_submounts(const struct mount_params *params)
 {
         struct mount_subtree s;
-        const char *first = NULL;
+        const char *first = nullptr;
         size_t count = 0;
 
         read_mount_subtree(params, &s);
@@ -392,7 +392,7 @@ static void release_loop_devices(const struct mount_params *params, const struct
 {
         glob_t all;
 
-        if (s->count == 0 || glob(SYS_BLOCK_DIR "loop*/loop/backing_file", 0, NULL, &all) != 0)
+        if (s->count == 0 || glob(SYS_BLOCK_DIR "loop*/loop/backing_file", 0, nullptr, &all) != 0)
                 return;
         for (size_t i = 0; i < all.gl_pathc; i++) {
                 struct loop_device loop = {0};

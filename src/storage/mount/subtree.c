@@ -28,12 +28,12 @@ static const struct mount_entry *find_mount_by_id(const struct mount_subtree *s,
         for (size_t i = 0; i < s->count; i++)
                 if (s->entry[i]->id == id)
                         return s->entry[i];
-        return NULL;
+        return nullptr;
 }
 
 bool subtree_has_mount_id(const struct mount_subtree *s, int id)
 {
-        return find_mount_by_id(s, id) != NULL;
+        return find_mount_by_id(s, id) != nullptr;
 }
 
 bool subtree_has_path(const struct mount_subtree *s, const char *path)
@@ -87,19 +87,19 @@ static const char *chdir_to_parent(const struct mount_entry *e)
 
         if (!slash || !slash[1]) {
                 errno = EBUSY; /* Refuse to unmount "/". The kernel would remount it read-only instead. */
-                return NULL;
+                return nullptr;
         }
         text_format(parent, sizeof(parent), "%.*s", slash == e->point ? 1 : (int)(slash - e->point),
                     e->point);
         if (chdir(parent) == -1 || !getcwd(actual, sizeof(actual)))
-                return NULL;
+                return nullptr;
         /* Ignore a failure of statx(). It fails on a file system that the kernel has shut down, which must
          * still be unmounted. */
         bool is_other = statx(AT_FDCWD, slash + 1, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_STATX_DONT_SYNC,
                               STATX_MNT_ID, &st) == 0 &&
                         st.stx_mask & STATX_MNT_ID && (int)st.stx_mnt_id != e->id;
         errno = ENOENT;
-        return strcmp(parent, actual) == 0 && !is_other ? slash + 1 : NULL;
+        return strcmp(parent, actual) == 0 && !is_other ? slash + 1 : nullptr;
 }
 
 /* Keeps the unmount of `e` from propagating to other mounts. After "mount --rbind /dev /srv/data/chroot/dev",
@@ -116,11 +116,11 @@ static int prevent_unmount_propagation(const struct mount_subtree *s, const stru
         if (!above || mount_matches_device(above, s->device))
                 return 0;
         for (size_t depth = 0; above && mount_find_overmount(&s->table, above); depth++)
-                above = depth < s->count ? find_mount_by_id(s, above->parent) : NULL;
+                above = depth < s->count ? find_mount_by_id(s, above->parent) : nullptr;
         if (!above)
                 return -EBUSY;
         const char *name = chdir_to_parent(above);
-        return name && mount("none", name, NULL, MS_REC | MS_SLAVE, NULL) == 0 ? 0 : -errno;
+        return name && mount("none", name, nullptr, MS_REC | MS_SLAVE, nullptr) == 0 ? 0 : -errno;
 }
 
 static int unmount_entry(const struct mount_subtree *s, const struct mount_entry *e)

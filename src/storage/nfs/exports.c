@@ -103,7 +103,7 @@ bool nfs_check_exports(const struct nfs_server *s, char *why, size_t size)
 bool nfs_check_state_directory(const struct nfs_server *s, char *why, size_t size)
 {
         struct statvfs fs;
-        const char *reason = NULL;
+        const char *reason = nullptr;
 
         if (statvfs(s->state_directory, &fs) == -1)
                 reason = strerror(errno);
@@ -207,7 +207,7 @@ static bool may_have_clients(const struct nfs_server *s)
         if (strpbrk(s->state_directory, "*?[{\\"))
                 return true;
         int error = glob(PATH_FORMAT("%s/{v4*/*,v3clients,v3notify}/*", s->state_directory),
-                         GLOB_BRACE | GLOB_NOSORT | GLOB_ERR, NULL, &found);
+                         GLOB_BRACE | GLOB_NOSORT | GLOB_ERR, nullptr, &found);
         globfree(&found);
         return error != GLOB_NOMATCH;
 }

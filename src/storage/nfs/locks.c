@@ -149,7 +149,7 @@ static int run_statd(const void *user)
         const char *path = PATH_FORMAT("%s/" MONITORED_CLIENTS_DIR, s->state_directory);
         char port[8];
         char *argv[] = {STATD_PATH,      "--foreground", "--no-notify", "--state-directory-path",
-                        STATD_STATE_DIR, "--port",       port,          NULL};
+                        STATD_STATE_DIR, "--port",       port,          nullptr};
         struct stat st;
 
         text_format(port, sizeof(port), "%d", PORT_STATD);
@@ -184,7 +184,7 @@ void nfs_locking_start(const struct nfs_server *s)
         move_records_to_notify_dir(s);
         pid_t statd = start_daemon(s, "statd", run_statd, s);
         while (!is_rpc_service_available(&services[0], PROBE_TIMEOUT_MS)) {
-                if (waitpid(statd, NULL, WNOHANG) == statd)
+                if (waitpid(statd, nullptr, WNOHANG) == statd)
                         agent_fail(
                                 AGENT_FAILED,
                                 "rpc.statd exited during startup; check whether port %d is in use, and see %s.statd.log",
@@ -201,10 +201,10 @@ static uint32_t next_sm_notify_state_number(const struct nfs_server *s)
 {
         const char *path = PATH_FORMAT("%s/" STATE_NUMBER_FILE, s->state_directory);
         char text[16];
-        uint32_t by_clock = (uint32_t)time(NULL) * 2 & INT32_MAX;
+        uint32_t by_clock = (uint32_t)time(nullptr) * 2 & INT32_MAX;
 
         (void)file_read_text(path, text, sizeof(text));
-        uint32_t state = ((uint32_t)strtoul(text, NULL, 10) + 2) & INT32_MAX;
+        uint32_t state = ((uint32_t)strtoul(text, nullptr, 10) + 2) & INT32_MAX;
         state = (state > by_clock ? state : by_clock) | 1;
         (void)file_replace(path, text, text_format(text, sizeof(text), "%u\n", state), 0600);
         return state;

@@ -61,7 +61,7 @@ static void report_grace_period(const struct nfs_server *s)
 
         if (stat(s->pid_file, &started) == -1 || has_logged(s, 0, "NOT IN GRACE"))
                 return;
-        long long left = started.st_mtime + nfs_grace_period(s) + GRACE_TEST_INTERVAL_S - time(NULL);
+        long long left = started.st_mtime + nfs_grace_period(s) + GRACE_TEST_INTERVAL_S - time(nullptr);
         if (left > 0)
                 printf("haven-state:in its grace period for at most %lld s more; clients cannot open files yet\n",
                        left);
@@ -72,13 +72,13 @@ static void report_grace_period(const struct nfs_server *s)
 static int reload_exports(const struct nfs_server *s, pid_t ganesha)
 {
         char config[PATH_MAX], path[PATH_MAX];
-        auto_free char *old = NULL, *wanted = NULL;
+        auto_free char *old = nullptr, *wanted = nullptr;
         struct stat log = {0};
         size_t size;
 
         text_format(config, sizeof(config), "/proc/%d/root" GANESHA_CONFIG_PATH, ganesha);
         ssize_t length = file_read_all(config, CONFIG_BYTES_MAX, &old);
-        FILE *f = length < 0 ? NULL : open_memstream(&wanted, &size);
+        FILE *f = length < 0 ? nullptr : open_memstream(&wanted, &size);
         if (!f)
                 return length < 0 ? (int)length : -errno;
         /* The server's other settings take effect only at its start. */
@@ -108,7 +108,7 @@ static int reload_exports(const struct nfs_server *s, pid_t ganesha)
 static void read_last_fatal_message(const struct nfs_server *s, char *text, size_t size)
 {
         static char log[LOG_READ_BYTES_MAX + 1];
-        const char *found = NULL;
+        const char *found = nullptr;
 
         (void)file_read_head(s->log_path, log, sizeof(log));
         for (const char *at = log; (at = strpbrk(at, "\n")); at++) {
@@ -128,8 +128,8 @@ static void read_last_fatal_message(const struct nfs_server *s, char *text, size
 static int exec_ganesha(const void *user)
 {
         const struct nfs_server *s = user;
-        char *argv[] = {GANESHA_PATH,       "-F", "-f", GANESHA_CONFIG_PATH, "-L", "STDERR", "-p",
-                        "/run/ganesha/pid", NULL};
+        char *argv[] = {GANESHA_PATH,       "-F",   "-f", GANESHA_CONFIG_PATH, "-L", "STDERR", "-p",
+                        "/run/ganesha/pid", nullptr};
 
         nfs_daemonize(s->log_path);
         nfs_enter_namespaces(s);
@@ -263,8 +263,8 @@ static void monitor_server(const struct nfs_server *s)
 static bool has_vfs_module(void)
 {
         glob_t found;
-        int error = glob("/usr/{,local/}lib{,64,/*}/ganesha/libfsalvfs.so*", GLOB_BRACE | GLOB_NOSORT, NULL,
-                         &found);
+        int error = glob("/usr/{,local/}lib{,64,/*}/ganesha/libfsalvfs.so*", GLOB_BRACE | GLOB_NOSORT,
+                         nullptr, &found);
 
         globfree(&found);
         return error != GLOB_NOMATCH;

@@ -66,7 +66,7 @@ static void add_source_addresses(struct notifier *n, const struct nfs_server *s,
                         n->source = resize_array(n->source, n->source_count + 1, sizeof(ip));
                         n->source[n->source_count++] = ip;
                 }
-        n->socket = resize_array(NULL, n->source_count + 1, sizeof(*n->socket));
+        n->socket = resize_array(nullptr, n->source_count + 1, sizeof(*n->socket));
         for (size_t i = 0; i <= n->source_count; i++)
                 n->socket[i] = (struct pollfd){.fd = i < n->source_count ? -1 : cancel, .events = POLLIN};
 }
@@ -168,12 +168,13 @@ static uint16_t parse_rpcbind_port(struct reader *r, int family)
 
         if (family == AF_INET)
                 return value <= UINT16_MAX ? (uint16_t)value : 0;
-        const uint8_t *bytes = value < sizeof(text) ? reader_get_bytes(r, value) : NULL;
+        const uint8_t *bytes = value < sizeof(text) ? reader_get_bytes(r, value) : nullptr;
         if (!bytes)
                 return 0;
         text_format(text, sizeof(text), "%.*s", (int)value, (const char *)bytes);
         const char *high = strchr(text, '.'), *low = strrchr(text, '.');
-        return high != low ? (uint16_t)(strtoul(high + 1, NULL, 10) << 8 | strtoul(low + 1, NULL, 10)) : 0;
+        return high != low ? (uint16_t)(strtoul(high + 1, nullptr, 10) << 8 | strtoul(low + 1, nullptr, 10))
+                           : 0;
 }
 
 static void receive_reply(struct notifier *n, int fd)

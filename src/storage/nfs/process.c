@@ -81,7 +81,7 @@ void nfs_exit_on_error(int result, const char *what)
 
 void nfs_bind_mount(int source, const char *target)
 {
-        nfs_exit_on_error(mount(PATH_FORMAT("/proc/self/fd/%d", source), target, NULL, MS_BIND, NULL),
+        nfs_exit_on_error(mount(PATH_FORMAT("/proc/self/fd/%d", source), target, nullptr, MS_BIND, nullptr),
                           target);
         close(source);
 }
@@ -96,7 +96,7 @@ void nfs_enter_namespaces(const struct nfs_server *s)
         nfs_exit_on_error(sethostname(s->name, strlen(s->name)),
                           "cannot set the host name of the NFS server");
         nfs_exit_on_error(
-                mount("none", "/", NULL, MS_REC | MS_SLAVE, NULL),
+                mount("none", "/", nullptr, MS_REC | MS_SLAVE, nullptr),
                 "cannot stop mounts in the NFS server's mount namespace from propagating to the host");
         int rpcbind = s->nfsv3 ? open(RPCBIND_SOCKET, O_PATH | O_CLOEXEC) : -1;
         nfs_exit_on_error(mount("tmpfs", "/run", "tmpfs", MS_NOSUID | MS_NODEV, "mode=755,size=16m"),
@@ -110,5 +110,5 @@ void nfs_enter_namespaces(const struct nfs_server *s)
         int fd = open("/run/no-resolver", O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
         close(fd);
         /* Ignore a failure, because /etc/resolv.conf may not exist. */
-        (void)mount("/run/no-resolver", "/etc/resolv.conf", NULL, MS_BIND, NULL);
+        (void)mount("/run/no-resolver", "/etc/resolv.conf", nullptr, MS_BIND, nullptr);
 }

@@ -86,7 +86,7 @@ static DIR *open_listing(int parent, const char *name)
 {
         DIR *list = fdopendir(open_directory(parent, name));
 
-        volume_require(list != NULL, "read the volume");
+        volume_require(list != nullptr, "read the volume");
         return list;
 }
 
@@ -114,7 +114,7 @@ static void append_path(char **list, const char *path)
         while (list[count])
                 count++;
         if (count < VOLUME_PATHS_MAX && !text_is_listed(path, list))
-                volume_require((list[count] = strdup(path)) != NULL, "list the paths");
+                volume_require((list[count] = strdup(path)) != nullptr, "list the paths");
 }
 
 /* Returns true if `path` is strictly within a listed path. */

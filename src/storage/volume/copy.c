@@ -167,7 +167,7 @@ static DIR *open_listing(int directory, const char *name)
 {
         int fd = openat(directory, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 
-        return fd == -1 ? NULL : fdopendir(fd);
+        return fd == -1 ? nullptr : fdopendir(fd);
 }
 
 void copy_remove(int directory, const char *name)
@@ -176,7 +176,7 @@ void copy_remove(int directory, const char *name)
 
         if (!unlock_entry(directory, name, &st))
                 return;
-        auto_closedir DIR *list = S_ISDIR(st.stx_mode) ? open_listing(directory, name) : NULL;
+        auto_closedir DIR *list = S_ISDIR(st.stx_mode) ? open_listing(directory, name) : nullptr;
         for (const struct dirent *e; list && (e = directory_next(list));)
                 copy_remove(dirfd(list), e->d_name);
         volume_require(unlinkat(directory, name, S_ISDIR(st.stx_mode) ? AT_REMOVEDIR : 0) == 0, "remove %s",
@@ -351,14 +351,14 @@ static const char *next_name(const struct pass *p, DIR *list)
         errno = 0;
         const struct dirent *e = directory_next(list);
         require(p, e || errno == 0);
-        return e ? e->d_name : NULL;
+        return e ? e->d_name : nullptr;
 }
 
 static void remove_surplus_entries(const struct pass *p, int source, int to)
 {
         auto_closedir DIR *list = open_listing(to, ".");
 
-        require(p, list != NULL);
+        require(p, list != nullptr);
         for (const char *name; (name = next_name(p, list));)
                 if (!volume_has_entry(source, name))
                         copy_remove(to, name);
@@ -396,7 +396,7 @@ static void lock_files(struct pass *p)
 
 void copy_tree(const struct copy_request *request)
 {
-        struct pass p = {.request = request, .began = time(NULL), .path = "."};
+        struct pass p = {.request = request, .began = time(nullptr), .path = "."};
 
         load_manifest(&p);
         require(&p, request->is_final || syncfs(request->from) == 0);

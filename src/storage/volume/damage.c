@@ -72,14 +72,14 @@ static const char *compare_identities(struct identity was, struct identity now)
                 return VOLUME_METADATA_FILE " was deleted or replaced";
         return now.size < was.size || now.allocated < was.allocated / 2 ? VOLUME_DATA_FILE
                        " was truncated or emptied"
-                                                                        : NULL;
+                                                                        : nullptr;
 }
 
 bool damage_is_suspected(const struct volume *v)
 {
         struct identity was;
 
-        return read_record(v, &was) && compare_identities(was, examine_files(v)) != NULL;
+        return read_record(v, &was) && compare_identities(was, examine_files(v)) != nullptr;
 }
 
 /* The file is empty, so it needs no free block. */
@@ -97,13 +97,13 @@ void damage_report(const struct volume *v, const char *what)
 static void stop_using_disk(const struct volume *v)
 {
         if (v->device[0])
-                (void)volume_try((const char *[]){"drbdsetup", "detach", v->device, NULL});
+                (void)volume_try((const char *[]){"drbdsetup", "detach", v->device, nullptr});
 }
 
 void damage_check_files(const struct volume *v)
 {
         struct identity was, now = examine_files(v);
-        const char *what = read_record(v, &was) ? compare_identities(was, now) : NULL;
+        const char *what = read_record(v, &was) ? compare_identities(was, now) : nullptr;
 
         if (what) {
                 damage_report(v, STATE_PATH(v, what));

@@ -57,7 +57,7 @@ void health_measure_paths(const struct volume *v)
         for (char *const *path = v->paths; *path; path++) {
                 const struct usage u = measure(*path);
                 bytes += u.files > 0 ? u.bytes + u.entries * BYTES_PER_ENTRY : 0;
-                placeholders += lgetxattr(*path, PLACEHOLDER_ATTRIBUTE, NULL, 0) != -1;
+                placeholders += lgetxattr(*path, PLACEHOLDER_ATTRIBUTE, nullptr, 0) != -1;
         }
         volume_print_fact("placeholders", "%u", placeholders);
         volume_print_fact("data", "%" PRIu64, bytes);

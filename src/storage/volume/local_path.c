@@ -105,7 +105,7 @@ static bool unlock_placeholder(const struct local_path *p)
 {
         auto_close int fd = local_path_open_directory(p);
 
-        if (fgetxattr(fd, PLACEHOLDER_ATTRIBUTE, NULL, 0) == -1) {
+        if (fgetxattr(fd, PLACEHOLDER_ATTRIBUTE, nullptr, 0) == -1) {
                 volume_require(errno == ENODATA, "read the extended attributes of %s", p->path);
                 return false;
         }
@@ -137,7 +137,7 @@ static void keep_replaced_directory(struct local_path *p)
         if (!local_path_has_side_entry(p, SIDE_SWITCHING))
                 return;
         if (unlinkat(p->side, SIDE_SWITCHING, AT_REMOVEDIR) != 0) {
-                time_t now = time(NULL);
+                time_t now = time(nullptr);
                 do {
                         strftime(name, sizeof(name), SIDE_ORIGINAL "%Y%m%d-%H%M%S", gmtime_r(&now, &at));
                         now++;

@@ -44,7 +44,7 @@ bool volume_try(const char *const *argv)
         struct child_run run = {
                 .argv = (char *const *)argv,
                 .search_path = true,
-                .env = (char *[]){CHILD_PATH_VARIABLE, "LC_ALL=C", "LVM_SUPPRESS_FD_WARNINGS=1", NULL},
+                .env = (char *[]){CHILD_PATH_VARIABLE, "LC_ALL=C", "LVM_SUPPRESS_FD_WARNINGS=1", nullptr},
                 .limit = SPAN_FOREVER,
                 .prepare = die_with_parent,
                 .errors = true,
@@ -87,7 +87,7 @@ bool volume_has_entry(int directory, const char *name)
 
 static uint64_t read_size_parameter(const char *name)
 {
-        return strtoull(agent_get_parameter(name), NULL, 10);
+        return strtoull(agent_get_parameter(name), nullptr, 10);
 }
 
 /* Returns false if the store is lost. */
@@ -196,7 +196,7 @@ int main(int argc, char **argv)
                            .size = read_size_parameter("VOLUME_SIZE") / MIB * MIB,
                            .wanted_size = read_size_parameter("VOLUME_WANTED_SIZE"),
                            .needed_size = read_size_parameter("VOLUME_NEEDED_SIZE"),
-                           .size_is_automatic = getenv("VOLUME_SIZE_IS_AUTOMATIC") != NULL};
+                           .size_is_automatic = getenv("VOLUME_SIZE_IS_AUTOMATIC") != nullptr};
         bool is_complete = argc >= 2 && v.name[0] && v.node[0] && v.state_dir[0] && v.run_dir[0];
 
         v.root = PATH_FORMAT("%s/root", v.run_dir);

@@ -52,16 +52,16 @@ static int add_owners(const char *path, const struct stat *st, int type, struct 
 
 static const char *find_name(char kind, unsigned number)
 {
-        const struct passwd *user = kind == 'u' ? getpwuid(number) : NULL;
-        const struct group *group = kind == 'g' ? getgrgid(number) : NULL;
+        const struct passwd *user = kind == 'u' ? getpwuid(number) : nullptr;
+        const struct group *group = kind == 'g' ? getgrgid(number) : nullptr;
 
-        return user ? user->pw_name : group ? group->gr_name : NULL;
+        return user ? user->pw_name : group ? group->gr_name : nullptr;
 }
 
 static int64_t find_number(char kind, const char *name)
 {
-        const struct passwd *user = kind == 'u' ? getpwnam(name) : NULL;
-        const struct group *group = kind == 'g' ? getgrnam(name) : NULL;
+        const struct passwd *user = kind == 'u' ? getpwnam(name) : nullptr;
+        const struct group *group = kind == 'g' ? getgrnam(name) : nullptr;
 
         return user ? (int64_t)user->pw_uid : group ? (int64_t)group->gr_gid : -1;
 }
@@ -101,7 +101,7 @@ void owners_compare(const char *list)
              list += length) {
                 const char *noun = kind == 'u' ? "user" : "group";
                 int64_t own = find_number(kind, name);
-                const char *other = own == -1 ? find_name(kind, number) : NULL;
+                const char *other = own == -1 ? find_name(kind, number) : nullptr;
 
                 if (own != -1 && own != number)
                         agent_report_problem("volume-owners-differ", "",

@@ -30,7 +30,7 @@ static enum encryption find_own_encryption(const struct volume *v)
 
 static enum encryption get_peer_encryption(void)
 {
-        return (enum encryption)strtoul(agent_get_parameter("VOLUME_PEER_ENCRYPTION"), NULL, 10);
+        return (enum encryption)strtoul(agent_get_parameter("VOLUME_PEER_ENCRYPTION"), nullptr, 10);
 }
 
 void protection_print_encryption(const struct volume *v)

@@ -160,7 +160,7 @@ static int find_loop_device(const char *file, struct loop_info64 *ret_info)
         int fd = -1;
 
         volume_require(realpath(file, real) && stat(real, &st) == 0, "examine %s", file);
-        (void)glob("/sys/block/loop*", 0, NULL, &all);
+        (void)glob("/sys/block/loop*", 0, nullptr, &all);
         for (size_t i = 0; i < all.gl_pathc && fd == -1; i++) {
                 (void)file_read_line(PATH_FORMAT("%s/loop/backing_file", all.gl_pathv[i]), backing,
                                      sizeof(backing));
@@ -345,10 +345,10 @@ static unsigned reserve_minor(const struct volume *v)
 
         (void)agent_make_directories(directory);
         auto_closedir DIR *all = opendir(directory);
-        volume_require(all != NULL, "read %s", directory);
+        volume_require(all != nullptr, "read %s", directory);
         for (const struct dirent *e; (e = directory_next(all));)
                 if (link_leads_to(PATH_FORMAT("%s/%s", directory, e->d_name), v->name))
-                        return (unsigned)strtoul(e->d_name, NULL, 10);
+                        return (unsigned)strtoul(e->d_name, nullptr, 10);
         for (unsigned minor = FIRST_MINOR;; minor++) {
                 if (access(PATH_FORMAT("/sys/block/drbd%u", minor), F_OK) == 0)
                         continue;
@@ -374,7 +374,7 @@ bool store_is_lost(const struct volume *v)
         create_state_directory(v); /* It might have been deleted with the files. */
         const struct part *part = is_file_lost(v, &data_part)       ? &data_part
                                   : is_file_lost(v, &metadata_part) ? &metadata_part
-                                                                    : NULL;
+                                                                    : nullptr;
         if (part)
                 volume_print_fact("lost", "%s", FILE_PATH(v, part));
         return part;
@@ -536,7 +536,7 @@ static uint64_t read_filesystem_size(const char *device)
  * until the present slice of a comparison has ended. */
 static void extend_device(const struct volume *v)
 {
-        const char *argv[] = {"drbdsetup", "resize", v->device, "--assume-clean", NULL};
+        const char *argv[] = {"drbdsetup", "resize", v->device, "--assume-clean", nullptr};
 
         for (int i = 0; i < RESIZE_ATTEMPTS; i++, usleep(RESIZE_PAUSE_US))
                 if (volume_try(argv))

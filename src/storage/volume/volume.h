@@ -38,7 +38,7 @@ struct volume {
 /* Unless `succeeded`, exits with the message "cannot FORMAT: ERRNO". */
 void volume_require(bool succeeded, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Runs a system tool, and exits if it fails. Returns the tool's output, which is valid until the next call. */
-#define VOLUME_RUN(...) volume_run((const char *[]){__VA_ARGS__, NULL})
+#define VOLUME_RUN(...) volume_run((const char *[]){__VA_ARGS__, nullptr})
 const char *volume_run(const char *const *argv);
 /* Like volume_run(), but returns whether the tool has succeeded. */
 bool volume_try(const char *const *argv);

@@ -48,8 +48,8 @@ char *admin_decode_base64(const json_t *value)
         size_t n = json_string_length(value);
         char *text = config_xcalloc(n + 1, 1);
 
-        if (n > 0 && sodium_base642bin((uint8_t *)text, n, json_string_value(value), n, NULL, NULL, NULL,
-                                       BASE64_VARIANT) != 0)
+        if (n > 0 && sodium_base642bin((uint8_t *)text, n, json_string_value(value), n, nullptr, nullptr,
+                                       nullptr, BASE64_VARIANT) != 0)
                 text[0] = '\0';
         return text;
 }
@@ -87,7 +87,7 @@ json_t *admin_daemon_request(const char *run_dir, json_t *request, char why[stat
 {
         struct control_connection c;
         int error = connection_open(&c, PATH_FORMAT("%s/%s", run_dir, PATH_SOCKET), span_s(10));
-        json_t *response = error ? NULL : connection_request(&c, json_incref(request), RESPONSE_TIMEOUT_S);
+        json_t *response = error ? nullptr : connection_request(&c, json_incref(request), RESPONSE_TIMEOUT_S);
         json_decref(request);
         connection_close(&c);
         if (json_get_bool(response, "ok"))
@@ -99,7 +99,7 @@ json_t *admin_daemon_request(const char *run_dir, json_t *request, char why[stat
         else
                 admin_fail(why, "%s", json_get_string(response, "error"));
         json_decref(response);
-        return NULL;
+        return nullptr;
 }
 
 bool admin_request_daemon_operation(const char *run_dir, const char *operation,
@@ -108,7 +108,7 @@ bool admin_request_daemon_operation(const char *run_dir, const char *operation,
         json_auto_t *response = admin_daemon_request(
                 run_dir, json_pack("{s:s, s:s}", "command", "admin", "operation", operation), why);
 
-        return response != NULL;
+        return response != nullptr;
 }
 
 static void on_config_error(void *user, const char *file, int line, const char *text)
@@ -124,12 +124,12 @@ struct config *admin_load_running_config(const char *run_dir, char why[static AD
         if (path_join(run_dir, PATH_RUNNING_CONFIG, path) == 0)
                 return config_load_lenient(path, on_config_error, why, &good);
         admin_fail(why, "the path %s is too long", run_dir);
-        return NULL;
+        return nullptr;
 }
 
 char *admin_run_program(char *const *argv, bool *ret_success)
 {
-        char *environment[] = {CHILD_PATH_VARIABLE, NULL};
+        char *environment[] = {CHILD_PATH_VARIABLE, nullptr};
         struct child_run run = {.argv = argv,
                                 .env = environment,
                                 .limit = span_s(60),

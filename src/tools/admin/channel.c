@@ -62,11 +62,11 @@ struct channel *admin_channel_connect(const struct config *c, int self, int node
                                       char why[static ADMIN_ERROR_SIZE])
 {
         struct channel_secret secrets[KEYS_MAX];
-        struct channel *channel = NULL;
+        struct channel *channel = nullptr;
         char text[IP_TEXT_SIZE];
 
         if (load_secrets(c, secrets, why) == 0)
-                return NULL;
+                return nullptr;
         admin_fail(why, "the two nodes share no heartbeat link with IP addresses");
         for (int link = 0; link < (int)c->link_count && !channel; link++) {
                 const struct ip *from = config_link_local_ip(c, link, self);
@@ -74,7 +74,7 @@ struct channel *admin_channel_connect(const struct config *c, int self, int node
                 if (!from || !to || (node != self && !config_link_is_shared(c, link, self, node)))
                         continue;
                 int fd = connect_from_address(from, to, config_admin_port(c));
-                channel = fd < 0 ? NULL : channel_client_handshake(fd, secrets[0].bytes, 0);
+                channel = fd < 0 ? nullptr : channel_client_handshake(fd, secrets[0].bytes, 0);
                 int error = fd < 0 ? -fd : errno;
                 if (!channel)
                         admin_fail(why, "cannot connect to %s, TCP port %u: %s", ip_format(to, text),
@@ -91,7 +91,7 @@ struct channel *admin_channel_accept(const struct config *c, int fd, char why[st
 
         if (count == 0) {
                 close(fd);
-                return NULL;
+                return nullptr;
         }
         struct channel *channel = channel_server_handshake(fd, secrets, count, &which);
         if (!channel)
@@ -120,7 +120,7 @@ void admin_channel_send(struct channel *channel, const json_t *message)
 
 json_t *admin_channel_receive(struct channel *channel)
 {
-        auto_free char *text = NULL;
+        auto_free char *text = nullptr;
         size_t size = 0, total = 0;
         FILE *to = memory_stream_open(&text, &size);
         uint8_t tag = TAG_FRAGMENT;
@@ -133,5 +133,5 @@ json_t *admin_channel_receive(struct channel *channel)
                 total += n > 0 ? fwrite(reader_get_bytes(&part, n), 1, n, to) : 0;
         }
         fclose(to);
-        return tag == TAG_LAST_FRAGMENT ? json_loadb(text, size, 0, NULL) : NULL;
+        return tag == TAG_LAST_FRAGMENT ? json_loadb(text, size, 0, nullptr) : nullptr;
 }

@@ -42,7 +42,7 @@ static bool may_have_includes(const json_t *snapshot)
 {
         auto_free char *text = admin_decode_base64(json_object_get(snapshot_find_file(snapshot, ""), "text"));
 
-        return strstr(text, "include") != NULL;
+        return strstr(text, "include") != nullptr;
 }
 
 bool admin_file_differs(const char *path, const json_t *file)
@@ -137,7 +137,7 @@ static void remove_obsolete_files(const char *main, const json_t *snapshot, cons
 static bool parses_to_same_config(const char *main, const json_t *snapshot)
 {
         auto_free char *text = admin_decode_base64(json_object_get(snapshot_find_file(snapshot, ""), "text"));
-        auto_config struct config *c = config_parse(text, main, NULL, NULL);
+        auto_config struct config *c = config_parse(text, main, nullptr, nullptr);
 
         return c && snapshot_matches_config(snapshot, c);
 }

@@ -41,11 +41,11 @@ json_t *file_access_describe_parents(const char *path)
         struct stat st;
 
         if (!realpath(path, real))
-                return NULL;
+                return nullptr;
         for (char *directory = dirname(real); directory[1]; directory = dirname(directory))
                 if (stat(directory, &st) == -1 ||
                     json_array_append_new(parents, file_access_describe(&st)) != 0)
-                        return NULL;
+                        return nullptr;
         return json_incref(parents);
 }
 
@@ -80,7 +80,7 @@ static bool admits_more_users(const char *directory, const json_t *original)
 
         if (json_get_integer(original, "mode") & S_IXOTH)
                 return false;
-        json_auto_t *here = stat(directory, &st) == 0 ? file_access_describe(&st) : NULL;
+        json_auto_t *here = stat(directory, &st) == 0 ? file_access_describe(&st) : nullptr;
         return !json_equal(here, original);
 }
 

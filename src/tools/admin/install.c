@@ -169,20 +169,20 @@ static json_t *check_candidate_config(const struct daemon_options *o, const char
         json_auto_t *response =
                 admin_daemon_request(o->run_dir,
                                      json_pack("{s:s, s:s, s:s*}", "command", "admin", "operation", "check",
-                                               "for", confirm ? "1s" : NULL),
+                                               "for", confirm ? "1s" : nullptr),
                                      why);
         json_t *check = json_object_get(response, "check");
         bool good = false;
 
         if (!check)
-                return NULL;
+                return nullptr;
         auto_free char *output = admin_run_haven_cli(
-                o->run_dir, (const char *const[]){"check", "-n", o->node, path, NULL}, &good);
+                o->run_dir, (const char *const[]){"check", "-n", o->node, path, nullptr}, &good);
         if (good)
                 add_warnings(output, path, notes);
         else
                 admin_fail(why, "%s", output);
-        return good ? json_incref(check) : NULL;
+        return good ? json_incref(check) : nullptr;
 }
 
 json_t *install_check_version(const struct daemon_options *o, const json_t *version, bool force, bool confirm,
@@ -191,12 +191,12 @@ json_t *install_check_version(const struct daemon_options *o, const json_t *vers
         const char *path = PATH_FORMAT("%s/%s", o->run_dir, PATH_CANDIDATE_CONFIG);
         auto_free char *flat =
                 admin_decode_base64(json_object_get(version_snapshot_to_install(version), "flat"));
-        json_t *check = NULL;
+        json_t *check = nullptr;
         struct local_config_files local;
         int error;
 
         if (!force && !can_read_local_files(o, version, why))
-                return NULL;
+                return nullptr;
         inspect_local_files(o, version, &local);
         if (local.origin == ORIGIN_EDITED && !force)
                 admin_fail(
@@ -331,7 +331,7 @@ bool install_activate_version(const struct daemon_options *o, const json_t *vers
 {
         char ignored[ADMIN_ERROR_SIZE];
         json_auto_t *response =
-                replace_files(o, version, notes, why) ? announce_and_reload(o, version, why) : NULL;
+                replace_files(o, version, notes, why) ? announce_and_reload(o, version, why) : nullptr;
 
         if (!response)
                 return false;
@@ -412,6 +412,6 @@ bool install_version_if_needed(const struct daemon_options *o, const json_t *ver
                     *check = install_check_version(o, version, false, false, notes, why);
         bool good = check && install_stage_version(o, version, notes, why) &&
                     install_activate_version(o, version, notes, why);
-        log_result(o, version, notes, good ? NULL : why);
+        log_result(o, version, notes, good ? nullptr : why);
         return good;
 }

@@ -23,7 +23,7 @@ static const struct {
 static int run_command(size_t i, const char *run_dir, const char *arguments)
 {
         char why[ADMIN_ERROR_SIZE];
-        json_auto_t *a = json_loads(arguments, 0, NULL);
+        json_auto_t *a = json_loads(arguments, 0, nullptr);
         bool good = commands[i].run(run_dir, a, why);
 
         if (fflush(stdout) != 0 && good)

@@ -42,7 +42,7 @@ static void count_words(json_t *counts, const char *text, int step)
 json_t *mask_collect_secret_words(const struct config *c)
 {
         json_t *counts = json_object(), *count;
-        char *public = NULL;
+        char *public = nullptr;
         const char *word;
         size_t size;
         void *next;
@@ -53,8 +53,7 @@ json_t *mask_collect_secret_words(const struct config *c)
         count_words(counts, c->text, 1);
         count_words(counts, public, -1);
         free(public);
-        json_object_foreach_safe(counts, next, word, count)
-        {
+        json_object_foreach_safe (counts, next, word, count) {
                 if (json_integer_value(count) <= 0)
                         json_object_del(counts, word);
         }

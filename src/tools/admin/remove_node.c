@@ -76,7 +76,7 @@ static const char *find_setting(const char *token, const char *word)
                 if (*sign == '=' && token_matches(token, word))
                         return next_token(sign);
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Returns the value with the given index of the setting `word` in the section that begins at `body`, or
@@ -88,7 +88,7 @@ static const char *find_value(const char *body, const char *word, int index)
                      at = next_token(at))
                         if (!strchr(PUNCTUATION, *at) && index-- == 0)
                                 return at;
-        return NULL;
+        return nullptr;
 }
 
 /* Returns the position of the node that is being removed in the list setting `word`, or -1 if it is not

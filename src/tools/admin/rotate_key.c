@@ -35,8 +35,8 @@ static bool keyring_from_json(const json_t *array, struct keyring *ret_keys)
                 const char *hex = json_get_string(json_array_get(array, i), "secret");
                 size_t n = 0;
                 ret_keys->key[i].number = (uint32_t)json_get_integer(json_array_get(array, i), "number");
-                if (sodium_hex2bin(ret_keys->key[i].secret, KEY_BYTES, hex, strlen(hex), NULL, &n, NULL) !=
-                            0 ||
+                if (sodium_hex2bin(ret_keys->key[i].secret, KEY_BYTES, hex, strlen(hex), nullptr, &n,
+                                   nullptr) != 0 ||
                     n != KEY_BYTES)
                         return false;
         }
@@ -53,7 +53,7 @@ static bool replace_keys(const char *run_dir, const char *path, const struct key
         json_auto_t *response = admin_daemon_request(run_dir, json_pack("{s:s}", "command", "reload"), why);
         if (!response)
                 (void)key_save(path, old);
-        return response != NULL;
+        return response != nullptr;
 }
 
 bool admin_install_keys(const char *run_dir, const json_t *keys, char why[static ADMIN_ERROR_SIZE])
@@ -109,7 +109,7 @@ static void wait_until_old_key_is_unused(const struct config *c)
         bool disk = c->arbiter.type == ARBITER_DISK || config_poison_pill_device(c);
         span wait = span_add(span_multiply(c->heartbeat, 4), span_s(disk ? 2 : 1));
 
-        nanosleep(&(struct timespec){wait.us / 1000000, wait.us % 1000000 * 1000}, NULL);
+        nanosleep(&(struct timespec){wait.us / 1000000, wait.us % 1000000 * 1000}, nullptr);
 }
 
 /* Performs the remaining steps of the key rotation. If the cluster uses a witness, stops after one step: a

@@ -75,7 +75,7 @@ static json_t *handle_snapshot_request(struct server *s, const json_t *request,
         if (!snapshot)
                 admin_fail(why, "there is no version %lld; see 'haven apply --list'",
                            (long long)json_get_integer(request, "number"));
-        return snapshot ? json_pack("{s:o}", "snapshot", snapshot) : NULL;
+        return snapshot ? json_pack("{s:o}", "snapshot", snapshot) : nullptr;
 }
 
 static json_t *handle_report_request(struct server *s, const json_t *request,
@@ -91,7 +91,7 @@ static json_t *handle_lock_request(struct server *s, const json_t *request, char
         auto_config struct config *running = admin_load_running_config(s->options->run_dir, why);
 
         if (!running)
-                return NULL;
+                return nullptr;
         return json_pack("{s:b, s:s, s:o, s:o, s:o*}", "takes_files", true, "path", s->options->config,
                          "running", snapshot_digest(running), "disk", snapshot_from_disk(s->options->config),
                          "version", version_store_current(s->options));
@@ -104,7 +104,7 @@ static void discard_staged_version(struct server *s)
         admin_files_discard_staged(s->options->config, version_snapshot_to_install(s->prepared));
         version_store_discard_staged(s->options);
         json_decref(s->prepared);
-        s->prepared = NULL;
+        s->prepared = nullptr;
 }
 
 static json_t *config_version_from_request(const json_t *request, char why[static ADMIN_ERROR_SIZE])
@@ -114,7 +114,7 @@ static json_t *config_version_from_request(const json_t *request, char why[stati
         if (!version_is_valid(version))
                 admin_fail(why,
                            "the configuration version has an unknown format; upgrade haven on this node");
-        return version_is_valid(version) ? version : NULL;
+        return version_is_valid(version) ? version : nullptr;
 }
 
 static json_t *handle_files_request(struct server *s, const json_t *request,
@@ -123,20 +123,20 @@ static json_t *handle_files_request(struct server *s, const json_t *request,
         json_auto_t *notes = json_array();
         bool good = named_files_stage(s->options->config, request, s->pending_files, notes, why);
 
-        return good ? json_pack("{s:O}", "notes", notes) : NULL;
+        return good ? json_pack("{s:O}", "notes", notes) : nullptr;
 }
 
 static json_t *handle_keep_files_request(struct server *s, const json_t *request,
                                          char why[static ADMIN_ERROR_SIZE])
 {
-        return named_files_commit(s->pending_files, why) ? json_object() : NULL;
+        return named_files_commit(s->pending_files, why) ? json_object() : nullptr;
 }
 
 /* `haven edit` starts from the files on its node, so it cannot lose a local edit of them. */
 static bool may_overwrite_local_edit(const struct server *s, const json_t *request)
 {
         json_auto_t *disk =
-                json_object_get(request, "merged") ? snapshot_from_disk(s->options->config) : NULL;
+                json_object_get(request, "merged") ? snapshot_from_disk(s->options->config) : nullptr;
 
         return json_get_bool(request, "force") ||
                snapshot_files_equal(disk, json_object_get(request, "merged"));
@@ -150,8 +150,8 @@ static json_t *handle_prepare_request(struct server *s, const json_t *request,
         json_auto_t *check =
                 version ? install_check_version(s->options, version, may_overwrite_local_edit(s, request),
                                                 version_get_state(version) == VERSION_UNCONFIRMED, notes, why)
-                        : NULL;
-        bool good = check != NULL;
+                        : nullptr;
+        bool good = check != nullptr;
 
         discard_staged_version(s);
         if (good && !json_get_bool(request, "dry_run")) {
@@ -165,9 +165,9 @@ static json_t *handle_prepare_request(struct server *s, const json_t *request,
                         "{s:O, s:O, s:o*}", "check", check, "notes", notes, "obstacles",
                         json_get_bool(request, "predict")
                                 ? admin_find_start_obstacles(s->options, version_snapshot_to_install(version))
-                                : NULL);
+                                : nullptr);
         discard_staged_version(s);
-        return NULL;
+        return nullptr;
 }
 
 /* Makes the prepared configuration version this node's current one. Before that, asks havend to run the
@@ -183,7 +183,7 @@ static bool commit_staged_version(struct server *s, const json_t *version, const
 static json_t *handle_commit_request(struct server *s, const json_t *request,
                                      char why[static ADMIN_ERROR_SIZE])
 {
-        json_t *notes = json_array(), *response = NULL;
+        json_t *notes = json_array(), *response = nullptr;
 
         if (!s->prepared)
                 admin_fail(why, "no version was prepared");
@@ -209,7 +209,7 @@ static json_t *handle_version_offer_request(struct server *s, const json_t *requ
         discard_staged_version(s);
         if (!version || (newer && !(version_store_stage(s->options, version, why) &&
                                     commit_staged_version(s, version, request, why))))
-                return NULL;
+                return nullptr;
         bool failed = newer && !install_version_if_needed(s->options, version, why);
         return json_pack("{s:o}", "failure", admin_sanitize_text(failed ? why : ""));
 }
@@ -225,7 +225,7 @@ static json_t *handle_hold_volumes_request(struct server *s, const json_t *reque
         if (s->hold_fd != -1 && flock(s->hold_fd, LOCK_SH) == 0)
                 return json_object();
         admin_fail(why, "cannot lock %s: %m", path);
-        return NULL;
+        return nullptr;
 }
 
 static json_t *handle_unlock_request(struct server *s, const json_t *request,
@@ -241,13 +241,13 @@ static json_t *handle_install_keys_request(struct server *s, const json_t *reque
                                            char why[static ADMIN_ERROR_SIZE])
 {
         return admin_install_keys(s->options->run_dir, json_object_get(request, "keys"), why) ? json_object()
-                                                                                              : NULL;
+                                                                                              : nullptr;
 }
 
 static json_t *handle_leave_request(struct server *s, const json_t *request,
                                     char why[static ADMIN_ERROR_SIZE])
 {
-        return admin_leave_cluster(json_object_get(request, "teardown"), why) ? json_object() : NULL;
+        return admin_leave_cluster(json_object_get(request, "teardown"), why) ? json_object() : nullptr;
 }
 
 /* --- haven copy --- */
@@ -264,12 +264,12 @@ static json_t *handle_read_path_request(struct server *s, const json_t *request,
                 admin_fail(
                         why,
                         "its release of haven is newer, and copies files in another way; nothing was changed; upgrade all nodes first");
-                return NULL;
+                return nullptr;
         }
         json_decref(s->tree);
         s->tree = copy_read_listed_path(s->options, path, why);
         if (!s->tree)
-                return NULL;
+                return nullptr;
         return json_pack("{s:O, s:o, s:o, s:b}", "tree", s->tree, "parents",
                          file_access_describe_existing_parents(path), "deleted",
                          copy_record_find_deleted(s->options->state_dir, path, s->tree), "streams", true);
@@ -290,13 +290,13 @@ static json_t *handle_read_file_request(struct server *s, const json_t *request,
 
         if (size < 0 || size > FILE_TREE_SMALL_BYTES) {
                 admin_fail(why, "%s is not a small file of the path that was last read", path);
-                return NULL;
+                return nullptr;
         }
         auto_free char *data = malloc((size_t)size + 1);
         int error = data ? file_tree_read_content(path, entry, append_bytes, &(char *){data}) : -ENOMEM;
         if (error) {
                 admin_fail(why, "cannot read %s: %s", path, file_tree_error_text(error));
-                return NULL;
+                return nullptr;
         }
         return json_pack("{s:o}", "data", file_tree_encode(data, (size_t)size));
 }
@@ -309,7 +309,7 @@ static json_t *handle_record_path_request(struct server *s, const json_t *reques
 
         if (!tree ||
             !copy_record_update(s->options->state_dir, path, tree, json_get_bool(request, "partial"), why))
-                return NULL;
+                return nullptr;
         return json_object();
 }
 
@@ -318,7 +318,7 @@ static json_t *handle_stage_path_request(struct server *s, const json_t *request
 {
         const char *path = json_get_string(request, "path");
         json_auto_t *old = copy_read_listed_path(s->options, path, why);
-        json_t *tree = json_object_get(request, "tree"), *wanted = NULL;
+        json_t *tree = json_object_get(request, "tree"), *wanted = nullptr;
 
         if (old && !file_tree_fits(tree, FILE_TREE_BYTES_MAX))
                 admin_fail(why, "%s would exceed the limit of 1 GiB or 10,000 entries; list smaller paths",
@@ -328,7 +328,7 @@ static json_t *handle_stage_path_request(struct server *s, const json_t *request
         if (wanted)
                 return json_pack("{s:o}", "wanted", wanted);
         file_transfer_discard(&s->transfer);
-        return NULL;
+        return nullptr;
 }
 
 static json_t *handle_stage_data_request(struct server *s, const json_t *request,
@@ -342,7 +342,7 @@ static json_t *handle_stage_data_request(struct server *s, const json_t *request
         else if (file_transfer_write(&s->transfer, data, size, why))
                 return json_object();
         file_transfer_discard(&s->transfer);
-        return NULL;
+        return nullptr;
 }
 
 static json_t *handle_save_paths_request(struct server *s, const json_t *request,
@@ -352,7 +352,7 @@ static json_t *handle_save_paths_request(struct server *s, const json_t *request
 
         if (!file_transfer_save_replaced(&s->transfer, PATH_FORMAT("%s/replaced", s->options->state_dir),
                                          saved, why))
-                return NULL;
+                return nullptr;
         return json_pack("{s:o}", "saved", admin_sanitize_text(saved));
 }
 
@@ -379,7 +379,7 @@ static json_t *handle_commit_paths_request(struct server *s, const json_t *reque
         s->is_copy_incomplete = !good && !undo_copy(s, failure);
         if (s->is_copy_incomplete)
                 admin_fail(why, "%s; %s", why, failure);
-        return good ? json_object() : NULL;
+        return good ? json_object() : nullptr;
 }
 
 static json_t *handle_undo_paths_request(struct server *s, const json_t *request,
@@ -388,7 +388,7 @@ static json_t *handle_undo_paths_request(struct server *s, const json_t *request
         bool good = s->is_copy_incomplete ? admin_fail(why, "not all files could be restored")
                                           : undo_copy(s, why);
 
-        return good ? json_object() : NULL;
+        return good ? json_object() : nullptr;
 }
 
 static json_t *handle_keep_paths_request(struct server *s, const json_t *request,
@@ -440,7 +440,7 @@ static json_t *dispatch_request(struct server *s, const json_t *request)
 {
         char why[ADMIN_ERROR_SIZE] =
                 "the request is unknown to the release of haven on this node; upgrade it";
-        json_t *response = NULL;
+        json_t *response = nullptr;
 
         for (const struct operation *op = operations; op < operations + ARRAY_SIZE(operations); op++) {
                 if (strcmp(op->name, json_get_string(request, "op")) != 0)
@@ -459,7 +459,7 @@ int admin_serve_main(const struct daemon_options *o)
         char why[ADMIN_ERROR_SIZE];
         struct config *c = admin_load_running_config(o->run_dir, why);
         struct channel *channel =
-                c ? admin_channel_accept(c, fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 3), why) : NULL;
+                c ? admin_channel_accept(c, fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 3), why) : nullptr;
 
         config_free(c);
         if (!channel) {

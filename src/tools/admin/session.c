@@ -23,14 +23,14 @@ struct admin_session *admin_session_new(const char *run_dir, char why[static ADM
         json_auto_t *response = admin_daemon_request(run_dir, json_pack("{s:s}", "command", "status"), why);
 
         s->run_dir = run_dir;
-        s->config = response ? admin_load_running_config(run_dir, why) : NULL;
+        s->config = response ? admin_load_running_config(run_dir, why) : nullptr;
         s->status = json_incref(json_object_get(response, "view"));
         s->self = s->config ? config_find_node(s->config, json_get_string(s->status, "self")) : -1;
         if (s->self < 0) {
                 if (s->config)
                         admin_fail(why, "this node is not in the configuration that is in effect");
                 admin_session_free(s);
-                return NULL;
+                return nullptr;
         }
         s->count = (int)s->config->node_count;
         for (int i = 0; i < s->count; i++) {
@@ -103,7 +103,7 @@ bool admin_session_connect(struct admin_session *s, bool to_self, char why[stati
 static bool receive_response(struct session_node *n)
 {
         json_decref(n->response);
-        n->response = n->connection ? admin_channel_receive(n->connection) : NULL;
+        n->response = n->connection ? admin_channel_receive(n->connection) : nullptr;
         if (n->response && !json_object_get(n->response, "error"))
                 return true;
         if (n->response) {
@@ -111,10 +111,10 @@ static bool receive_response(struct session_node *n)
         } else if (n->connection) {
                 admin_fail(n->error, "the connection was lost");
                 channel_close(n->connection);
-                n->connection = NULL;
+                n->connection = nullptr;
         }
         json_decref(n->response);
-        n->response = NULL;
+        n->response = nullptr;
         return false;
 }
 

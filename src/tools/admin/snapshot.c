@@ -77,10 +77,11 @@ static void add_warnings(struct config *c, json_t *notes)
 json_t *snapshot_from_validated_files(const char *path, json_t *notes, char why[static ADMIN_ERROR_SIZE])
 {
         json_auto_t *files = json_array(), *again = json_array();
-        json_t *snapshot = NULL;
+        json_t *snapshot = nullptr;
         ssize_t total = read_config_files(path, files);
-        auto_config struct config *c =
-                total > CONFIG_FILES_TOTAL_SIZE_MAX ? NULL : config_load(path, config_error_to_stderr, NULL);
+        auto_config struct config *c = total > CONFIG_FILES_TOTAL_SIZE_MAX
+                                               ? nullptr
+                                               : config_load(path, config_error_to_stderr, nullptr);
 
         if (total > CONFIG_FILES_TOTAL_SIZE_MAX)
                 admin_fail(why, "%s and its included files are larger than %d MiB", path,
@@ -103,7 +104,7 @@ json_t *snapshot_without_node(const json_t *disk, const char *path, const char *
 {
         auto_free char *old = admin_decode_base64(json_object_get(snapshot_find_file(disk, ""), "text")),
                        *text = remove_node_from_text(old, node, false);
-        auto_config struct config *c = config_parse(text, path, NULL, NULL);
+        auto_config struct config *c = config_parse(text, path, nullptr, nullptr);
 
         if (c && config_find_node(c, node) < 0) {
                 json_t *files = json_deep_copy(json_object_get(disk, "files"));
@@ -113,20 +114,21 @@ json_t *snapshot_without_node(const json_t *disk, const char *path, const char *
         /* The removal has failed. Repeat it without deleting emptied lines, so that the printed
                  * errors have the line numbers of the original file. */
         auto_free char *numbered = remove_node_from_text(old, node, true);
-        config_free(config_parse(numbered, path, config_error_to_stderr, NULL));
+        config_free(config_parse(numbered, path, config_error_to_stderr, nullptr));
         admin_fail(
                 why,
                 "cannot remove node %s automatically, because %s; edit the configuration, and run 'haven apply'",
                 node, c ? "its section is in an included file" : "that would cause the errors above");
-        return NULL;
+        return nullptr;
 }
 
 json_t *snapshot_from_disk(const char *path)
 {
         json_t *files = json_array();
         bool good;
-        auto_config struct config *c =
-                read_config_files(path, files) < 0 ? NULL : config_load_lenient(path, NULL, NULL, &good);
+        auto_config struct config *c = read_config_files(path, files) < 0
+                                               ? nullptr
+                                               : config_load_lenient(path, nullptr, nullptr, &good);
 
         return build_snapshot(c, files);
 }
@@ -181,5 +183,5 @@ struct config *snapshot_parse_config(const json_t *snapshot)
 {
         auto_free char *text = admin_decode_base64(json_object_get(snapshot, "flat"));
 
-        return config_parse(text, "configuration", NULL, NULL);
+        return config_parse(text, "configuration", nullptr, nullptr);
 }

@@ -49,11 +49,11 @@ static void add_masked_file(json_t *files, const char *name, const json_t *words
 json_t *admin_collect_report_files(const char *run_dir, char why[static ADMIN_ERROR_SIZE])
 {
         auto_config struct config *c = admin_load_running_config(run_dir, why);
-        char *text = NULL;
+        char *text = nullptr;
         size_t size;
 
         if (!c)
-                return NULL;
+                return nullptr;
         secret_register_for_redaction(c);
         json_t *files = json_object(), *words = mask_collect_secret_words(c);
         FILE *to = memory_stream_open(&text, &size);
@@ -87,7 +87,7 @@ static void write_tar_member(FILE *to, const char *node, const char *name, const
         text_format(header + 108, 8, "%07o", 0U);    /* owner */
         text_format(header + 116, 8, "%07o", 0U);    /* group */
         text_format(header + 124, 12, "%011zo", size);
-        text_format(header + 136, 12, "%011llo", (unsigned long long)time(NULL));
+        text_format(header + 136, 12, "%011llo", (unsigned long long)time(nullptr));
         memset(header + 148, ' ', 8);
         header[156] = '0';
         text_copy(header + 257, 6, "ustar");
@@ -107,8 +107,7 @@ static void write_node_files(FILE *to, const struct session_node *n)
 
         if (!n->response)
                 write_tar_member(to, n->name, "missing.txt", n->error);
-        json_object_foreach(json_object_get(n->response, "files"), name, value)
-        {
+        json_object_foreach (json_object_get(n->response, "files"), name, value) {
                 auto_free char *text = admin_decode_base64(value);
                 if (text_is_valid_name(name))
                         write_tar_member(to, n->name, name, text);
@@ -156,8 +155,8 @@ bool admin_report_main(const char *run_dir, const json_t *a, char why[static ADM
         if (!s)
                 return false;
         int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-        FILE *to = fd == -1 ? NULL : fdopen(fd, "w");
-        bool good = to != NULL;
+        FILE *to = fd == -1 ? nullptr : fdopen(fd, "w");
+        bool good = to != nullptr;
         if (to) {
                 collect_node_reports(s);
                 for (int i = 0; i < s->count; i++)

@@ -32,7 +32,7 @@ static bool install_on_local_node(const struct daemon_options *o, json_t **ret_v
         char why[ADMIN_ERROR_SIZE];
         auto_close int lock = version_store_lock(o, why);
 
-        *ret_version = NULL;
+        *ret_version = nullptr;
         if (lock == -1)
                 return false;
         json_t *version = *ret_version = version_store_current(o);
@@ -65,7 +65,7 @@ static bool offer_version_to_peers(const struct daemon_options *o, json_t *versi
 {
         char why[ADMIN_ERROR_SIZE];
         struct admin_session *s = admin_session_new(o->run_dir, why);
-        bool done = s != NULL;
+        bool done = s != nullptr;
         /* Do not pass the configuration version on to other nodes if it was installed here, but this node now
          * runs a different configuration. An operator has then reloaded this node by hand, so the version may
          * be obsolete. */

@@ -43,7 +43,7 @@ bool admin_leave_cluster(const json_t *plan, char why[static ADMIN_ERROR_SIZE])
                 text_copy(program, sizeof(program), HAVEN_SBINDIR "/haven");
         auto_free char *output =
                 admin_run_program((char *[]){"/usr/bin/env", "systemd-run", "--collect",
-                                             "--description=haven teardown", program, "teardown", NULL},
+                                             "--description=haven teardown", program, "teardown", nullptr},
                                   &started);
         return started || admin_fail(why, "%s", output);
 }

@@ -39,7 +39,7 @@ int admin_compare_versions(const json_t *a, const json_t *b)
         static const char *const numbers[] = {"term", "number"};
 
         if (!a || !b)
-                return (a != NULL) - (b != NULL);
+                return (a != nullptr) - (b != nullptr);
         for (size_t i = 0; i < ARRAY_SIZE(numbers); i++)
                 if (json_get_integer(a, numbers[i]) != json_get_integer(b, numbers[i]))
                         return json_get_integer(a, numbers[i]) < json_get_integer(b, numbers[i]) ? -1 : 1;
@@ -118,7 +118,7 @@ json_t *version_store_read(const struct daemon_options *o, const char *name)
 {
         char path[2 * PATH_SIZE];
 
-        return json_load_file(version_store_path(o, name, path), 0, NULL);
+        return json_load_file(version_store_path(o, name, path), 0, nullptr);
 }
 
 bool version_store_write(const struct daemon_options *o, const char *name, const json_t *value,
@@ -148,7 +148,7 @@ static glob_t list_history_files(const struct daemon_options *o)
         /* Change into the directory, so that glob() cannot interpret the name of the state directory as a
          * pattern. */
         if (chdir(version_store_path(o, "", path)) == 0)
-                (void)glob("version-*.json", 0, NULL, &found);
+                (void)glob("version-*.json", 0, nullptr, &found);
         if (here != -1 && fchdir(here) == -1)
                 abort();
         return found;
@@ -189,7 +189,7 @@ json_t *version_store_history(const struct daemon_options *o)
 json_t *version_store_find_snapshot(const struct daemon_options *o, json_int_t number)
 {
         glob_t found = list_history_files(o);
-        json_t *snapshot = NULL;
+        json_t *snapshot = nullptr;
 
         for (size_t i = found.gl_pathc; i > 0 && !snapshot; i--) {
                 json_auto_t *version = version_store_read(o, found.gl_pathv[i - 1]);
@@ -209,7 +209,7 @@ json_t *version_store_current(const struct daemon_options *o)
 {
         json_auto_t *version = version_store_read(o, PATH_VERSION_CURRENT);
 
-        return version_is_valid(version) ? json_incref(version) : NULL;
+        return version_is_valid(version) ? json_incref(version) : nullptr;
 }
 
 bool version_store_stage(const struct daemon_options *o, const json_t *version,
@@ -263,6 +263,6 @@ span version_confirm_time_left(const struct daemon_options *o, const json_t *ver
         if (file_read(confirm_deadline_path(o, path), line, sizeof(line) - 1) <= VERSION_ID_HEX_DIGITS ||
             strstr(line, json_get_string(version, "id")) != line)
                 return SPAN_ZERO;
-        instant deadline = {strtoll(line + VERSION_ID_HEX_DIGITS, NULL, 10)};
+        instant deadline = {strtoll(line + VERSION_ID_HEX_DIGITS, nullptr, 10)};
         return instant_before(now, deadline) ? span_between(now, deadline) : SPAN_ZERO;
 }

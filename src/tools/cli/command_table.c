@@ -526,7 +526,7 @@ const struct command cli_commands[] = {
          "\n"
          "  haven help move\n",
          command_help},
-        {NULL},
+        {nullptr},
 };
 
 const struct command *command_find(const char *name)
@@ -534,7 +534,7 @@ const struct command *command_find(const char *name)
         for (const struct command *c = cli_commands; c->name; c++)
                 if (strcmp(c->name, name) == 0)
                         return c;
-        return NULL;
+        return nullptr;
 }
 
 /* Command names from other products, and the equivalent haven command to suggest. */

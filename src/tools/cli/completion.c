@@ -35,8 +35,7 @@ static void print_watched_service_completions(const char *socket, const char *st
         const json_t *item;
         size_t i;
 
-        json_array_foreach(json_object_get(json_object_get(answer, "checks"), "watched"), i, item)
-        {
+        json_array_foreach (json_object_get(json_object_get(answer, "checks"), "watched"), i, item) {
                 const char *watch = json_get_string(item, "watch"),
                            *service = json_get_string(item, "service");
                 char name[4][256] = {{0}};
@@ -74,12 +73,9 @@ static void print_real_server_completions(const char *socket, const char *start,
         const json_t *director, *service, *server;
         size_t i, k, n;
 
-        json_array_foreach(json_object_get(json_object_get(answer, "lvs"), "directors"), i, director)
-        {
-                json_array_foreach(json_object_get(director, "services"), k, service)
-                {
-                        json_array_foreach(json_object_get(service, "servers"), n, server)
-                        {
+        json_array_foreach (json_object_get(json_object_get(answer, "lvs"), "directors"), i, director) {
+                json_array_foreach (json_object_get(director, "services"), k, service) {
+                        json_array_foreach (json_object_get(service, "servers"), n, server) {
                                 const char *name = json_get_string(server, "address");
 
                                 if (!json_object_get(seen, name))
@@ -102,7 +98,7 @@ static void print_argument_completions(const struct command *c, const char *sock
         snprintf(usage, sizeof(usage), "%s", c->arguments);
         word = strtok_r(usage, " []", &rest);
         for (int i = 0; i < n && word && !strstr(word, "..."); i++)
-                word = strtok_r(NULL, " []", &rest);
+                word = strtok_r(nullptr, " []", &rest);
         if (!word)
                 return;
         if (strcmp(word, "GROUP") == 0) {
@@ -128,7 +124,7 @@ static void print_argument_completions(const struct command *c, const char *sock
                 for (const struct command *k = cli_commands; k->name; k++)
                         print_completion_if_matching(k->name, start, to);
         } else if (word[0] >= 'a') {
-                for (word = strtok_r(word, "|", &rest); word; word = strtok_r(NULL, "|", &rest))
+                for (word = strtok_r(word, "|", &rest); word; word = strtok_r(nullptr, "|", &rest))
                         print_completion_if_matching(word, start, to);
         }
 }

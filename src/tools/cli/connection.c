@@ -129,7 +129,7 @@ json_t *cli_send_quietly(const char *socket, const char *key, const char *value,
         struct control_connection c;
 
         if (cli_connection_open(&c, socket, true) != CLI_OK)
-                return NULL;
+                return nullptr;
         json_t *answer = connection_request(&c, json_pack("{s:s}", key, value), timeout_s);
         connection_close(&c);
         return answer;
@@ -195,9 +195,9 @@ static int send_and_receive(struct control_connection *c, json_t *request, int t
 enum cli_status cli_exchange(const char *socket, json_t *request, int timeout_s, json_t **ret_answer)
 {
         struct control_connection c;
-        json_auto_t *answer = NULL;
+        json_auto_t *answer = nullptr;
 
-        *ret_answer = NULL;
+        *ret_answer = nullptr;
         if (!request)
                 return cli_fail(
                         "an argument is not valid UTF-8; check the encoding of the terminal with 'locale'");
@@ -226,12 +226,12 @@ enum cli_status cli_exchange(const char *socket, json_t *request, int timeout_s,
 
 enum cli_status cli_request(const char *socket, json_t *request, int timeout_s, json_t **ret_answer)
 {
-        json_auto_t *answer = NULL;
+        json_auto_t *answer = nullptr;
         enum cli_status status = cli_exchange(socket, request, timeout_s, &answer);
 
         if (answer && !json_get_bool(answer, "ok"))
                 status = cli_report_refusal(answer);
-        *ret_answer = status == CLI_OK ? json_incref(answer) : NULL;
+        *ret_answer = status == CLI_OK ? json_incref(answer) : nullptr;
         return status;
 }
 
@@ -242,7 +242,7 @@ enum cli_status cli_query(const char *socket, const char *name, json_t **ret_ans
 
 enum cli_status cli_command(const char *socket, json_t *request)
 {
-        json_auto_t *answer = NULL;
+        json_auto_t *answer = nullptr;
 
         return cli_request(socket, request, CLI_COMMAND_TIMEOUT_S, &answer);
 }
@@ -256,7 +256,7 @@ struct view *cli_decode_status(const json_t *answer)
         cli_fail("the response from havend contains no status; run 'haven version' to check whether "
                  "haven and havend are of different versions");
         free(v);
-        return NULL;
+        return nullptr;
 }
 
 json_t *cli_add_force(const struct arguments *a, json_t *request)

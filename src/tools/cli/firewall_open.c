@@ -55,7 +55,7 @@ static void print_rules(const struct ports *p, const struct firewall *f, FILE *t
 static json_t *read_ruleset(void)
 {
         auto_free char *text = TOOL_READ("nft", "--json", "--terse", "list", "ruleset");
-        json_auto_t *all = json_loads(text, 0, NULL);
+        json_auto_t *all = json_loads(text, 0, nullptr);
 
         return json_incref(json_object_get(all, "nftables"));
 }
@@ -113,14 +113,14 @@ static void print_deletions(const json_t *ruleset, const char *comment, FILE *to
 static bool save_nftables_rules(const char *comment, const char *rules)
 {
         const char *first = PATH_FORMAT("# BEGIN %s\n", comment), *last = PATH_FORMAT("# END %s\n", comment);
-        auto_free char *old = NULL;
+        auto_free char *old = nullptr;
         char path[PATH_MAX];
         struct stat st;
 
         if (!realpath(NFTABLES_FILE, path) || stat(path, &st) == -1 ||
             file_read_all(path, FILE_SIZE_MAX, &old) < 0)
                 return !rules[0];
-        char *begin = strstr(old, first), *end = begin ? strstr(begin, last) : NULL;
+        char *begin = strstr(old, first), *end = begin ? strstr(begin, last) : nullptr;
         if (!end && !rules[0])
                 return true;
         if (end)
@@ -136,7 +136,7 @@ static bool save_nftables_rules(const char *comment, const char *rules)
 /* Replaces the rules that have the comment, in one transaction. Without `chains`, only removes them. */
 static bool change_nftables(const struct ports *p, const json_t *ruleset, const json_t *chains)
 {
-        auto_free char *text = NULL;
+        auto_free char *text = nullptr;
         size_t size;
         FILE *to = memory_stream_open(&text, &size);
 
@@ -184,13 +184,13 @@ static const char *find_filter_rules(const char *text)
                 else if (is_filter && (line[0] == '-' || line[0] == '[' || text_starts_with(line, "COMMIT")))
                         return text;
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Makes haven's rules in the file that is loaded at boot equal to those in the kernel, and changes no other line. */
 static bool save_iptables_rules(const char *tool, const char *file)
 {
-        auto_free char *present = TOOL_READ(tool, "--list-rules", "INPUT"), *old = NULL, *text = NULL;
+        auto_free char *present = TOOL_READ(tool, "--list-rules", "INPUT"), *old = nullptr, *text = nullptr;
         char path[PATH_MAX];
         struct stat st;
         size_t size;
@@ -223,7 +223,7 @@ static void save_both_families(void)
 
 static char *build_script(const struct ports *p, enum firewall_product product, bool closes)
 {
-        char *text = NULL;
+        char *text = nullptr;
         size_t size;
         FILE *to = memory_stream_open(&text, &size);
 
@@ -248,7 +248,7 @@ static bool open_with_script(const struct ports *p, enum firewall_product produc
 
 static bool close_with_script(void)
 {
-        auto_free char *script = NULL;
+        auto_free char *script = nullptr;
         ssize_t error = file_read_all(CLOSING_SCRIPT, FILE_SIZE_MAX, &script);
 
         if (error < 0 && error != -ENOENT)
@@ -309,5 +309,5 @@ bool firewall_close_ports(void)
 {
         (void)TOOL_TEST("nft", "delete", "table", "inet", "haven");
         json_auto_t *ruleset = read_ruleset();
-        return close_with_script() && change_nftables(&(struct ports){.comment = "haven"}, ruleset, NULL);
+        return close_with_script() && change_nftables(&(struct ports){.comment = "haven"}, ruleset, nullptr);
 }

@@ -251,8 +251,8 @@ static enum goal_state evaluate_cluster_healthy(const struct view *v, char *text
 
 enum goal_state goal_evaluate(struct goal *goal, const struct view *v)
 {
-        const struct view_group *g = goal->group ? view_find_group(v, goal->group) : NULL;
-        const struct view_node *n = goal->node ? view_find_node(v, goal->node) : NULL;
+        const struct view_group *g = goal->group ? view_find_group(v, goal->group) : nullptr;
+        const struct view_node *n = goal->node ? view_find_node(v, goal->node) : nullptr;
         char *text = goal->text;
 
         if ((goal->group && !g) || (goal->node && !n)) {
@@ -349,7 +349,7 @@ static bool receive_status_updates(struct goal_waiter *w)
         if (connection_read_into_buffer(&w->connection) != 0) {
                 connection_close(&w->connection);
                 set_goal_state(w, GOAL_PENDING);
-                poll(NULL, 0, RETRY_MS);
+                poll(nullptr, 0, RETRY_MS);
                 return false;
         }
         for (json_t *line; w->state != GOAL_INVALID && w->state != GOAL_FAILED &&
@@ -399,7 +399,7 @@ static enum goal_state follow_status_updates(struct goal_waiter *w, const char *
                 if (instant_reached(instant_now(), end) && (seen || is_silent || w->connection.fd == -1))
                         return w->state == GOAL_REACHED ? GOAL_REACHED : GOAL_PENDING;
                 if (received && w->goal->polls) {
-                        poll(NULL, 0, POLL_INTERVAL_MS);
+                        poll(nullptr, 0, POLL_INTERVAL_MS);
                         request_status(w);
                 }
         }

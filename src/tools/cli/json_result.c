@@ -59,7 +59,7 @@ bool cli_result_begin(void)
 
 bool cli_result_is_capturing(void)
 {
-        return current_result != NULL;
+        return current_result != nullptr;
 }
 
 void cli_result_set(const char *key, json_t *value)
@@ -162,6 +162,6 @@ enum cli_status cli_result_end(enum cli_status status)
         }
         cli_print_json(current_result, JSON_COMPACT);
         json_decref(current_result);
-        current_result = NULL;
+        current_result = nullptr;
         return status;
 }

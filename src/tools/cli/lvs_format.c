@@ -34,8 +34,7 @@ static void print_unhealthy_checks(const json_t *server, FILE *to)
         const json_t *check;
         size_t i;
 
-        json_array_foreach(json_object_get(server, "checks"), i, check)
-        {
+        json_array_foreach (json_object_get(server, "checks"), i, check) {
                 if (!json_has_string(check, "state", "up"))
                         fprintf(to, "        check %s is %s%s%s\n", json_get_string(check, "name"),
                                 json_get_string(check, "state"),
@@ -95,8 +94,7 @@ static void print_service(const json_t *service, bool there, FILE *to)
                 fprintf(to, "; missing from the kernel's load-balancing table");
         print_standby_preload_note(service, to);
         putc('\n', to);
-        json_array_foreach(json_object_get(service, "servers"), i, server)
-        {
+        json_array_foreach (json_object_get(service, "servers"), i, server) {
                 print_server(server, there, "", to);
         }
         if (fallback && json_has_string(fallback, "state", "serving"))
@@ -121,8 +119,7 @@ static void print_director(const json_t *director, FILE *to)
         putc('\n', to);
         if (json_get_string(director, "trouble")[0])
                 fprintf(to, "  %s\n", json_get_string(director, "trouble"));
-        json_array_foreach(json_object_get(director, "services"), i, service)
-        {
+        json_array_foreach (json_object_get(director, "services"), i, service) {
                 print_service(service, active || ready, to);
         }
 }
@@ -137,8 +134,7 @@ void lvs_print(const json_t *lvs, FILE *to)
         const json_t *director;
         size_t i;
 
-        json_array_foreach(json_object_get(lvs, "directors"), i, director)
-        {
+        json_array_foreach (json_object_get(lvs, "directors"), i, director) {
                 print_director(director, to);
         }
 }
@@ -155,13 +151,12 @@ static const json_t *find_matching_element(const json_t *list, const json_t *lik
         const json_t *element;
         size_t i;
 
-        json_array_foreach(list, i, element)
-        {
+        json_array_foreach (list, i, element) {
                 if (strcmp(json_get_string(element, key), json_get_string(like, key)) == 0 &&
                     (!other || strcmp(json_get_string(element, other), json_get_string(like, other)) == 0))
                         return element;
         }
-        return NULL;
+        return nullptr;
 }
 
 static void print_state_change(const char *who, const char *old, const char *now, FILE *to)
@@ -198,10 +193,9 @@ static void print_service_changes(const char *director, const json_t *old, bool 
 
         snprintf(who, sizeof(who), "director %.60s, %.80s", director, json_get_string(now, "service"));
         print_state_change(who, json_get_string(old, "state"), json_get_string(now, "state"), to);
-        json_array_foreach(json_object_get(now, "servers"), i, server)
-        {
+        json_array_foreach (json_object_get(now, "servers"), i, server) {
                 const json_t *was =
-                        find_matching_element(json_object_get(old, "servers"), server, "address", NULL);
+                        find_matching_element(json_object_get(old, "servers"), server, "address", nullptr);
                 snprintf(who, sizeof(who), "director %.60s, %.80s, server %.60s", director,
                          json_get_string(now, "service"), json_get_string(server, "address"));
                 print_state_change(who, format_server_state(was, was_active, before),
@@ -221,8 +215,7 @@ void lvs_print_changes(const json_t *old, const json_t *now, FILE *to)
         char who[DESCRIPTION_SIZE];
         size_t i, k;
 
-        json_array_foreach(json_object_get(now, "directors"), i, director)
-        {
+        json_array_foreach (json_object_get(now, "directors"), i, director) {
                 const json_t *was =
                         find_matching_element(json_object_get(old, "directors"), director, "name", "group");
                 snprintf(who, sizeof(who), "director %.60s", json_get_string(director, "name"));
@@ -231,11 +224,10 @@ void lvs_print_changes(const json_t *old, const json_t *now, FILE *to)
                 if (json_get_string(director, "trouble")[0])
                         print_state_change(who, json_get_string(was, "trouble"),
                                            json_get_string(director, "trouble"), to);
-                json_array_foreach(json_object_get(director, "services"), k, service)
-                {
+                json_array_foreach (json_object_get(director, "services"), k, service) {
                         print_service_changes(json_get_string(director, "name"),
                                               find_matching_element(json_object_get(was, "services"), service,
-                                                                    "service", NULL),
+                                                                    "service", nullptr),
                                               is_director_active(was), service, is_director_active(director),
                                               to);
                 }

@@ -34,7 +34,7 @@ const char *cli_user_name(void)
 {
         static char name[32];
         const char *sudo = getenv("SUDO_USER");
-        const struct passwd *me = sudo && *sudo ? NULL : getpwuid(getuid());
+        const struct passwd *me = sudo && *sudo ? nullptr : getpwuid(getuid());
 
         text_copy(name, sizeof(name), sudo && *sudo ? sudo : me ? me->pw_name : "somebody");
         return name;
@@ -71,7 +71,7 @@ static enum cli_status report_unknown_command(const char *name)
 
 enum cli_status command_help(const struct command *command, const struct arguments *a)
 {
-        const struct command *about = a->count ? command_find(a->positional[0]) : NULL;
+        const struct command *about = a->count ? command_find(a->positional[0]) : nullptr;
 
         if (a->count && !about)
                 return report_unknown_command(a->positional[0]);
@@ -131,13 +131,13 @@ static void keep_stdout_stderr_in_order(void)
 
         if (fstat(STDOUT_FILENO, &out) == 0 && fstat(STDERR_FILENO, &err) == 0 && out.st_dev == err.st_dev &&
             out.st_ino == err.st_ino)
-                setvbuf(stdout, NULL, _IOLBF, 0);
+                setvbuf(stdout, nullptr, _IOLBF, 0);
 }
 
 /* Returns the command for the first element of `word` that is a command name, or NULL if there is none. */
 static const struct command *find_first_command(int count, char **word)
 {
-        const struct command *command = NULL;
+        const struct command *command = nullptr;
 
         for (int i = 0; i < count && !command; i++)
                 command = command_find(word[i]);

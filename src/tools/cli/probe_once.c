@@ -65,7 +65,8 @@ int cli_probe_once(const struct config_check *check, struct checker_packet *ret_
 {
         struct config_check probed = *check;
         char program[PATH_SIZE];
-        char *argv[] = {program, checker_needs_user_switch(check) ? CHECKER_AS_USERS_OPTION : NULL, NULL};
+        char *argv[] = {program, checker_needs_user_switch(check) ? CHECKER_AS_USERS_OPTION : nullptr,
+                        nullptr};
         pid_t pid = -1;
         int error = path_find_program("haven-checker", program);
         int fd = error ? error : child_spawn_with_socket(program, argv, SOCK_SEQPACKET, -1, &pid);
@@ -80,7 +81,7 @@ int cli_probe_once(const struct config_check *check, struct checker_packet *ret_
         redact_secrets(ret_report->message);
         if (error)
                 kill(pid, SIGKILL);
-        waitpid(pid, NULL, 0);
+        waitpid(pid, nullptr, 0);
         return error;
 }
 
@@ -90,7 +91,7 @@ void cli_format_probe_report(const struct config_check *check, const struct chec
         struct probe_outcome o = report->outcome;
         char target[CHECK_TARGET_SIZE];
 
-        o.message = report->message[0] != '\0' ? report->message : NULL;
+        o.message = report->message[0] != '\0' ? report->message : nullptr;
         config_check_format_target(check, target);
         probe_format_outcome(&o, target, config_check_time_limit(check), text);
 }

@@ -14,7 +14,7 @@ const struct watched_group *service_watch_find(const struct service_watch *w, co
         for (size_t i = 0; i < w->count; i++)
                 if (strcmp(w->group[i].name, name) == 0)
                         return &w->group[i];
-        return NULL;
+        return nullptr;
 }
 
 void service_watch_add(struct service_watch *w, const struct view_group *g, bool may_fail_over)
@@ -64,12 +64,12 @@ static bool has_failed(const struct watched_group *before, const struct view_gro
 static const char *find_failing_assignment(const struct view *v, const struct view_group *g)
 {
         if (strcmp(g->state, "starting") != 0 || !has_eligibility(g, g->node, "node-degraded"))
-                return NULL;
+                return nullptr;
         for (const struct problem *p = v->problem; p < v->problem + v->problem_count; p++)
                 if (problem_is(p, &problem_provider_unassigned) && strcmp(p->group, g->name) == 0 &&
                     strcmp(p->node, g->node) == 0)
                         return p->cause;
-        return NULL;
+        return nullptr;
 }
 
 static enum service_state state_of_group(const struct watched_group *before, const struct view *v,

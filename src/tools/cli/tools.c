@@ -38,7 +38,7 @@ static bool execute(const char *const *argv, const json_t *more, struct child_ru
 
 static bool execute_and_report(const char *const *argv, const json_t *more, int input)
 {
-        auto_free char *output = NULL;
+        auto_free char *output = nullptr;
 
         if (execute(argv, more, (struct child_run){.errors = true, .input = input}, &output))
                 return true;
@@ -58,7 +58,7 @@ bool tool_run_with_input(const char *const *argv, const char *input)
 
         if (fd < 0)
                 cli_fail("cannot run %s: %s", argv[0], strerror(-fd));
-        return fd >= 0 && execute_and_report(argv, NULL, fd);
+        return fd >= 0 && execute_and_report(argv, nullptr, fd);
 }
 
 /* The caller's environment can name a proxy. */
@@ -80,17 +80,17 @@ bool tool_run_visibly(const char *const *argv, const json_t *more)
 {
         auto_free char **environment = copy_environment_with_standard_path();
 
-        return execute(argv, more, (struct child_run){.foreground = true, .env = environment}, NULL);
+        return execute(argv, more, (struct child_run){.foreground = true, .env = environment}, nullptr);
 }
 
 bool tool_test(const char *const *argv)
 {
-        return execute(argv, NULL, (struct child_run){0}, NULL);
+        return execute(argv, nullptr, (struct child_run){0}, nullptr);
 }
 
 char *tool_read(const char *const *argv, const json_t *more)
 {
-        char *output = NULL;
+        char *output = nullptr;
 
         (void)execute(argv, more, (struct child_run){0}, &output);
         return output;
@@ -99,9 +99,9 @@ char *tool_read(const char *const *argv, const json_t *more)
 char *tool_read_with_input(const char *const *argv, const char *input)
 {
         auto_close int fd = memory_file_create("input", input, strlen(input));
-        char *output = NULL;
+        char *output = nullptr;
 
-        (void)execute(argv, NULL, (struct child_run){.input = fd < 0 ? 0 : fd}, &output);
+        (void)execute(argv, nullptr, (struct child_run){.input = fd < 0 ? 0 : fd}, &output);
         return output;
 }
 
@@ -116,7 +116,7 @@ void set_add_words(json_t *set, const char *text)
         auto_free char *copy = config_xstrdup(text);
         char *rest;
 
-        for (const char *word = strtok_r(copy, " \n", &rest); word; word = strtok_r(NULL, " \n", &rest))
+        for (const char *word = strtok_r(copy, " \n", &rest); word; word = strtok_r(nullptr, " \n", &rest))
                 set_add(set, word);
 }
 

@@ -4,12 +4,12 @@
 
 #include <jansson.h>
 
-#define TOOL_ARGV(...) ((const char *[]){__VA_ARGS__, NULL})
+#define TOOL_ARGV(...) ((const char *[]){__VA_ARGS__, nullptr})
 
 /* Runs the tool, and prints its output only if it fails. `more` is NULL, or an object whose keys are further arguments.
  * If that object is empty, the tool is not run. */
 bool tool_run(const char *const *argv, const json_t *more);
-#define TOOL_RUN(...) tool_run(TOOL_ARGV(__VA_ARGS__), NULL)
+#define TOOL_RUN(...) tool_run(TOOL_ARGV(__VA_ARGS__), nullptr)
 /* Like tool_run(), but passes `input` as standard input. */
 bool tool_run_with_input(const char *const *argv, const char *input);
 /* Like tool_run(), but the tool writes to the terminal, and receives its signals. */
@@ -19,7 +19,7 @@ bool tool_test(const char *const *argv);
 #define TOOL_TEST(...) tool_test(TOOL_ARGV(__VA_ARGS__))
 /* Returns the standard output, even after a failure. The caller frees the result. */
 char *tool_read(const char *const *argv, const json_t *more);
-#define TOOL_READ(...) tool_read(TOOL_ARGV(__VA_ARGS__), NULL)
+#define TOOL_READ(...) tool_read(TOOL_ARGV(__VA_ARGS__), nullptr)
 char *tool_read_with_input(const char *const *argv, const char *input);
 
 /* A set is a JSON object whose keys are the members, in the order of their addition. */

@@ -57,7 +57,7 @@ char *arena_format_va(struct arena *a, const char *format, va_list args)
 
         assert(format);
         va_copy(again, args);
-        int n = vsnprintf(NULL, 0, format, again);
+        int n = vsnprintf(nullptr, 0, format, again);
         va_end(again);
         assert(n >= 0);
         char *text = arena_alloc(a, (size_t)n + 1);
@@ -80,7 +80,7 @@ void arena_string_append(struct arena_string *string, const char *format, ...)
         va_list args;
 
         va_start(args, format);
-        int n = vsnprintf(NULL, 0, format, args);
+        int n = vsnprintf(nullptr, 0, format, args);
         va_end(args);
         assert(n >= 0);
         if (string->length + (size_t)n + 1 > string->size) {
@@ -112,7 +112,7 @@ struct arena_map_entry {
 
 static struct arena_map_entry *find_entry(const struct arena_map *map, const char *name)
 {
-        struct arena_map_entry *entry = NULL;
+        struct arena_map_entry *entry = nullptr;
 
         if (map->entries)
                 HASH_FIND_STR(map->entries, name, entry);
@@ -123,7 +123,7 @@ void *arena_map_get(const struct arena_map *map, const char *name)
 {
         const struct arena_map_entry *entry = find_entry(map, name);
 
-        return entry ? entry->value : NULL;
+        return entry ? entry->value : nullptr;
 }
 
 void arena_map_put(struct arena_map *map, const char *name, void *value)

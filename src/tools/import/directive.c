@@ -36,12 +36,12 @@ static struct directive *find_and_mark_used(struct directive *d, const char *key
 
 struct directive *directive_lookup(struct directive *in, const char *keyword)
 {
-        return in ? find_and_mark_used(in->first, keyword) : NULL;
+        return in ? find_and_mark_used(in->first, keyword) : nullptr;
 }
 
 const struct directive *directive_peek(const struct directive *in, const char *keyword)
 {
-        const struct directive *d = in ? in->first : NULL;
+        const struct directive *d = in ? in->first : nullptr;
 
         while (d && strcmp(directive_word(d, 0), keyword) != 0)
                 d = d->next;
@@ -104,7 +104,7 @@ void directive_collect_comment(struct arena_string *waiting, const char *text)
 const char *directive_take_comments(struct arena_string *waiting)
 {
         const char *comment =
-                waiting->length ? arena_strndup(waiting->arena, waiting->text, waiting->length) : NULL;
+                waiting->length ? arena_strndup(waiting->arena, waiting->text, waiting->length) : nullptr;
 
         waiting->length = 0;
         return comment;
@@ -118,7 +118,7 @@ static struct directive *next_in_file_order(const struct directive *root, struct
                 return d->first;
         while (d != root && !d->next)
                 d = d->parent;
-        return d == root ? NULL : d->next;
+        return d == root ? nullptr : d->next;
 }
 
 void directive_mark_all_used(struct directive *d)
@@ -156,17 +156,17 @@ void directive_report_unused(struct import *im, struct directive *root, const st
                         r++;
                 if (!r->keyword)
                         import_add_remark(
-                                im, REMARK_NOT_IMPORTED, d->location, NULL,
+                                im, REMARK_NOT_IMPORTED, d->location, nullptr,
                                 "%.100s: the importer does not know this keyword, or haven has no equivalent; if you rely on "
                                 "it, look for a similar setting in haven.conf(5)",
                                 directive_word(d, 0));
                 else if (r->explanation)
-                        import_add_remark(im, REMARK_NOT_IMPORTED, d->location, NULL, "%s: %s", r->keyword,
+                        import_add_remark(im, REMARK_NOT_IMPORTED, d->location, nullptr, "%s: %s", r->keyword,
                                           r->explanation);
                 else
                         add_unneeded_keyword(im, root, &listed, &needless, d);
         }
         if (needless.text)
                 import_add_remark(im, REMARK_NOT_IMPORTED, (struct input_location){root->location.file, 0},
-                                  NULL, "not needed with haven: %s", needless.text);
+                                  nullptr, "not needed with haven: %s", needless.text);
 }

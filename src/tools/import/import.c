@@ -68,7 +68,7 @@ void import_insert_items(struct import_item *in, struct import_item *after, stru
         from->last->next = rest;
         if (!rest)
                 in->last = from->last;
-        from->first = from->last = NULL;
+        from->first = from->last = nullptr;
 }
 
 void import_item_signature(struct arena_string *to, const struct import_item *in)
@@ -87,14 +87,14 @@ struct import_item *import_find_item(const struct import_item *in, const char *w
         for (struct import_item *i = in->first; i; i = i->next)
                 if (strcmp(i->keyword, word) == 0)
                         return i;
-        return NULL;
+        return nullptr;
 }
 
 bool import_has_value(const struct import_item *in, const char *word, const char *value)
 {
         const struct import_item *i = import_find_item(in, word);
 
-        for (const struct item_value *v = i ? i->value : NULL; v; v = v->next)
+        for (const struct item_value *v = i ? i->value : nullptr; v; v = v->next)
                 if (strcmp(v->text, value) == 0)
                         return true;
         return false;
@@ -134,7 +134,7 @@ struct import_item *import_set_value(struct import *im, struct import_item *in, 
         va_end(args);
         if (!i)
                 i = add_item(im, in, word);
-        i->value = NULL;
+        i->value = nullptr;
         i->value_tail = &i->value;
         add_value(im, i, text);
         return i;
@@ -191,7 +191,7 @@ const char *import_unique_node_name(struct import *im, const char *host, struct 
 
         if (!config_hostname_matches(name, host))
                 import_add_remark(
-                        im, REMARK_CHANGED, at, NULL,
+                        im, REMARK_CHANGED, at, nullptr,
                         "node %.100s is renamed to %s, which does not match its host name; start havend on that node with '--node %s'",
                         host, name, name);
         return name;
@@ -259,7 +259,7 @@ void import_warn_literal_placeholders(struct import *im, const char *text, struc
 {
         if (strstr(text, "%h") || strstr(text, "%p"))
                 import_add_remark(
-                        im, REMARK_NEEDS_EDIT, at, NULL,
+                        im, REMARK_NEEDS_EDIT, at, nullptr,
                         "this check contains %%h or %%p, which haven would replace with the host or port, although "
                         "the original configuration meant them literally; move the command into a script, or remove "
                         "these characters");
@@ -294,7 +294,7 @@ const char *import_convert_command(struct import *im, const char *text)
 struct import_item *import_add_node(struct import *im, const char *name, const char *known,
                                     struct input_location at)
 {
-        struct import_item *node = import_add_section(im, NULL, "node", name);
+        struct import_item *node = import_add_section(im, nullptr, "node", name);
         struct ip parsed;
         bool is_known = known && ip_parse(known, &parsed) == 0;
         const struct ip *ip = is_known ? &parsed : import_resolve_host(im, name);

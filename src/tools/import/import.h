@@ -32,7 +32,7 @@ struct import_item {
         struct item_value {
                 const char *text;
                 struct item_value *next;
-        } * value, **value_tail;                 /* the values of a setting */
+        } *value, **value_tail;                  /* the values of a setting */
         struct import_item *first, *last, *next; /* a section's children, and the item's next sibling */
         /* the parsed input object from which this section was generated; NULL if not recorded */
         const void *origin;
@@ -57,7 +57,7 @@ struct local_machine {
                 struct ip ip;
                 uint8_t prefix_length;
                 struct machine_address *next;
-        } * address;
+        } *address;
         struct arena_map hosts; /* maps names in /etc/hosts to struct ip; excludes loopback */
 };
 

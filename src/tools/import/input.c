@@ -41,7 +41,7 @@ static void strip_carriage_returns(char *text)
 static char *convert_to_utf8(struct import *im, const char *path, char *text)
 {
         size_t strange = 0, n;
-        const char *first = NULL;
+        const char *first = nullptr;
         uint32_t code;
 
         for (char *c = text; *c; c += n ? n : 1)
@@ -50,7 +50,7 @@ static char *convert_to_utf8(struct import *im, const char *path, char *text)
         if (!first)
                 return text;
         import_add_remark(
-                im, REMARK_CHANGED, (struct input_location){path, line_number_at(text, first)}, NULL,
+                im, REMARK_CHANGED, (struct input_location){path, line_number_at(text, first)}, nullptr,
                 "the file is not valid UTF-8 and was read as Latin-1; check any non-ASCII characters in the "
                 "new configuration");
         char *result = arena_alloc(&im->arena, strlen(text) + strange + 1), *to = result;
@@ -73,7 +73,7 @@ char *import_read_fd(struct import *im, int fd, const char *name)
 
         if (!text) {
                 import_reject_input(im, (struct input_location){name, 0}, "%s", why);
-                return NULL;
+                return nullptr;
         }
         char *copy = arena_strdup(&im->arena, text);
         free(text);
@@ -89,7 +89,7 @@ char *import_read_file(struct import *im, const char *path)
         auto_close int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
         if (fd == -1) {
                 import_reject_input(im, (struct input_location){path, 0}, "%s", strerror(errno));
-                return NULL;
+                return nullptr;
         }
         return import_read_fd(im, fd, path);
 }
@@ -134,14 +134,14 @@ static void read_interfaces(struct import *im)
  * machine's own name, and other nodes cannot use it. */
 static void parse_hosts_line(struct import *im, char *line)
 {
-        char *save = NULL, *word = strtok_r(line, " \t\r\n", &save);
+        char *save = nullptr, *word = strtok_r(line, " \t\r\n", &save);
         struct ip ip;
 
         if (!word || ip_parse(word, &ip) != 0 || ip_is_loopback(&ip) || ip_is_link_local(&ip))
                 return;
         struct ip *copy = arena_alloc(&im->arena, sizeof(*copy));
         *copy = ip;
-        while ((word = strtok_r(NULL, " \t\r\n", &save)))
+        while ((word = strtok_r(nullptr, " \t\r\n", &save)))
                 if (!arena_map_get(&im->machine.hosts, word))
                         arena_map_put(&im->machine.hosts, arena_strdup(&im->arena, word), copy);
 }
@@ -149,7 +149,7 @@ static void parse_hosts_line(struct import *im, char *line)
 void import_read_machine_info(struct import *im, const char *hosts)
 {
         auto_fclose FILE *f = file_open_stream(hosts);
-        char *line = NULL;
+        char *line = nullptr;
         size_t size = 0;
 
         gethostname(im->machine.host, sizeof(im->machine.host) - 1);
@@ -176,7 +176,7 @@ const struct machine_address *import_find_local_address(const struct import *im,
         for (const struct machine_address *a = im->machine.address; a; a = a->next)
                 if (ip_equal(&a->ip, ip))
                         return a;
-        return NULL;
+        return nullptr;
 }
 
 const struct machine_address *import_find_local_network(const struct import *im, const struct ip *ip)
@@ -185,7 +185,7 @@ const struct machine_address *import_find_local_network(const struct import *im,
                 if (a->ip.family == ip->family && a->prefix_length < 8 * ip_size(ip) &&
                     ip_same_network(&a->ip, ip, a->prefix_length))
                         return a;
-        return NULL;
+        return nullptr;
 }
 
 const char *import_format_ip(struct import *im, const struct ip *ip)

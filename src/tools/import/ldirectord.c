@@ -30,7 +30,7 @@ static void on_warning(void *user, int line, const char *text)
 {
         const struct ldirectord_importer *l = user;
 
-        import_add_remark(l->im, REMARK_CHANGED, (struct input_location){l->path, line}, NULL, "%s", text);
+        import_add_remark(l->im, REMARK_CHANGED, (struct input_location){l->path, line}, nullptr, "%s", text);
 }
 
 static const char *format_endpoint(struct import *im, const struct ip *ip, uint16_t port)
@@ -183,9 +183,9 @@ static void convert_real_server(struct ldirectord_importer *l, struct import_ite
 static void convert_scheduler_flags(struct ldirectord_importer *l, struct import_item *v)
 {
         const char *text = l->service->schedflags;
-        char *copy = text ? arena_strdup(&l->im->arena, text) : NULL, *save = NULL;
+        char *copy = text ? arena_strdup(&l->im->arena, text) : nullptr, *save = nullptr;
 
-        for (char *w = copy ? strtok_r(copy, ",", &save) : NULL; w; w = strtok_r(NULL, ",", &save)) {
+        for (char *w = copy ? strtok_r(copy, ",", &save) : nullptr; w; w = strtok_r(nullptr, ",", &save)) {
                 bool fallback = strstr(w, "fallback") || strcmp(w, "flag-1") == 0,
                      port = strstr(w, "port") || strcmp(w, "flag-2") == 0;
                 import_append_value(l->im, v, "scheduler-flags", fallback ? "fallback" : port ? "port" : w);
@@ -199,15 +199,15 @@ static void report_unimported_options(struct ldirectord_importer *l)
 
         if (f->common.fallbackcommand)
                 import_add_remark(
-                        l->im, REMARK_NOT_IMPORTED, at, NULL,
+                        l->im, REMARK_NOT_IMPORTED, at, nullptr,
                         "fallbackcommand: to run a program on failure, add an 'alert exec' section instead");
         if (f->monitorfile)
                 import_add_remark(
-                        l->im, REMARK_NOT_IMPORTED, at, NULL,
+                        l->im, REMARK_NOT_IMPORTED, at, nullptr,
                         "monitorfile: haven writes no such file; programs can read the state of the real "
                         "servers with 'haven lvs --json'");
         if (ldirectord_describe_check_limitation(f)[0])
-                import_add_remark(l->im, REMARK_CHANGED, at, NULL, "service %s: %s", f->service,
+                import_add_remark(l->im, REMARK_CHANGED, at, nullptr, "service %s: %s", f->service,
                                   ldirectord_describe_check_limitation(f));
 }
 
@@ -220,7 +220,7 @@ static void convert_email_alert(struct import *im, const char *path, const struc
         char *list = arena_strdup(&im->arena, f->common.emailalert ? f->common.emailalert : ""), *rest;
         const char *separators = strchr(list, '<') ? "," : ", \t";
 
-        for (char *to = strtok_r(list, separators, &rest); to; to = strtok_r(NULL, separators, &rest))
+        for (char *to = strtok_r(list, separators, &rest); to; to = strtok_r(nullptr, separators, &rest))
                 import_append_value(im, &settings, "to", to + strspn(to, " \t"));
         if (!settings.first)
                 return;
@@ -234,7 +234,7 @@ static void convert_email_alert(struct import *im, const char *path, const struc
         import_item_signature(&signature, &settings);
         if (arena_map_get(&im->titles, signature.text))
                 return;
-        struct import_item *alert = import_add_section(im, NULL, "alert", "mail");
+        struct import_item *alert = import_add_section(im, nullptr, "alert", "mail");
         arena_map_put(&im->titles, signature.text, alert);
         import_move_items(alert, &settings);
         import_add_remark(
@@ -250,10 +250,10 @@ void import_ldirectord_alerts(struct import *im, const char *path, const char *g
         uint32_t digest;
         char *text;
 
-        lookup.warn = NULL;
+        lookup.warn = nullptr;
         if (plan_read_file(path, &text, &digest, &error) != 0 ||
             ldirectord_parse(text, &lookup, &file, &error) != 0)
-                import_add_remark(im, REMARK_NOT_IMPORTED, (struct input_location){path, error.line}, NULL,
+                import_add_remark(im, REMARK_NOT_IMPORTED, (struct input_location){path, error.line}, nullptr,
                                   "%s; if the file has 'emailalert', add an 'alert mail' section",
                                   error.text);
         else
@@ -274,7 +274,7 @@ static void convert_virtual_service(struct ldirectord_importer *l)
         l->validation_cache = (struct ldirectord_validation_cache){0};
         l->pools = (struct arena_map){.arena = &im->arena};
         const char *comment = f->comment ? f->comment : f->servicename;
-        v->comment = comment ? arena_strdup(&im->arena, comment) : NULL;
+        v->comment = comment ? arena_strdup(&im->arena, comment) : nullptr;
         if (!f->mark && f->protocol == IPPROTO_UDP)
                 import_set_value(im, v, "protocol", "udp");
         if (f->mark && f->family == AF_INET6)
@@ -318,7 +318,7 @@ static void add_virtual_ips(struct ldirectord_importer *l, struct import_item *g
                 const struct ldirectord_service *f = &l->file->service[i];
                 const char *name = f->mark ? "" : format_endpoint(l->im, &f->ip, 0);
                 const struct machine_address *network =
-                        f->mark ? NULL : import_find_local_network(l->im, &f->ip);
+                        f->mark ? nullptr : import_find_local_network(l->im, &f->ip);
                 if (f->mark || arena_map_get(done, name))
                         continue;
                 arena_map_put(done, name, l);
@@ -367,16 +367,16 @@ static void convert_ldirectord_file(struct import *im, const char *path, struct 
                 add_virtual_ips(&l, group, done);
                 if (file.maintenancedir)
                         import_add_remark(
-                                im, REMARK_NOT_IMPORTED, (struct input_location){path, 0}, NULL,
+                                im, REMARK_NOT_IMPORTED, (struct input_location){path, 0}, nullptr,
                                 "maintenancedir: to take a real server out of service, use 'haven drain "
                                 "SERVER' instead");
                 if (file.execute_count)
                         import_add_remark(
-                                im, REMARK_NOT_IMPORTED, (struct input_location){path, 0}, NULL,
+                                im, REMARK_NOT_IMPORTED, (struct input_location){path, 0}, nullptr,
                                 "execute: this line starts ldirectord with another configuration file, which is not imported; repeat the import with that file as an additional argument");
                 if (file.callback)
                         import_add_remark(
-                                im, REMARK_NOT_IMPORTED, (struct input_location){path, 0}, NULL,
+                                im, REMARK_NOT_IMPORTED, (struct input_location){path, 0}, nullptr,
                                 "callback: haven runs no command when its configuration changes; haven.conf "
                                 "must be the same on all nodes, so copy it with scp after a change");
         }
@@ -388,18 +388,18 @@ void import_ldirectord(struct import *im, int count, char *const *word)
         struct arena_map done = {.arena = &im->arena};
         const char *host = im->machine.host[0] ? im->machine.host : "localhost";
 
-        import_add_section(im, NULL, "cluster", "lb");
-        struct import_item *node = import_add_node(im, import_unique_name(im, "node", host), NULL,
+        import_add_section(im, nullptr, "cluster", "lb");
+        struct import_item *node = import_add_node(im, import_unique_name(im, "node", host), nullptr,
                                                    (struct input_location){word[0], 0});
-        struct import_item *group = import_add_section(im, NULL, "group", "lb");
+        struct import_item *group = import_add_section(im, nullptr, "group", "lb");
         import_append_value(im, group, "nodes", node->title);
         for (int i = 0; i < count && !im->failed; i++)
                 convert_ldirectord_file(im, word[i], group, &done);
         import_add_remark(
-                im, REMARK_CHANGED, (struct input_location){word[0], 0}, NULL,
+                im, REMARK_CHANGED, (struct input_location){word[0], 0}, nullptr,
                 "at startup, haven sends connections to a real server until a check reports it down, whereas "
                 "ldirectord sends no connections until a check reports the server up");
-        import_add_remark(im, REMARK_CHANGED, (struct input_location){word[0], 0}, NULL,
+        import_add_remark(im, REMARK_CHANGED, (struct input_location){word[0], 0}, nullptr,
                           "this machine is the only node of the imported group; for failover, add the "
                           "second load balancer to the group's 'nodes' setting. If you already have a "
                           "haven cluster, copy the group into its haven.conf instead");

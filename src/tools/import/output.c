@@ -112,7 +112,7 @@ static void print_section_header(const struct import_item *i, FILE *to)
  * possible. */
 static bool print_one_line_section(const struct import_item *i, FILE *to, int depth)
 {
-        char *text = NULL;
+        char *text = nullptr;
         size_t size = 0;
 
         for (const struct import_item *c = i->first; c; c = c->next)
@@ -190,7 +190,7 @@ static void on_config_error(void *user, const char *file, int line, const char *
 
         j->has_errors = true;
         if (!is_error_already_reported(j->im, line))
-                import_add_remark(j->im, REMARK_NEEDS_EDIT, (struct input_location){j->name, line}, NULL,
+                import_add_remark(j->im, REMARK_NEEDS_EDIT, (struct input_location){j->name, line}, nullptr,
                                   "%s", text);
 }
 
@@ -231,7 +231,7 @@ static void print_remarks(const struct import *im, const char *name, FILE *to)
                                 continue;
                         if (head)
                                 fprintf(to, "%s\n", head);
-                        head = NULL;
+                        head = nullptr;
                         fputs("  ", to);
                         print_remark_locations(r, name, to);
                         fprintf(to, "%s\n", r->text);
@@ -246,7 +246,7 @@ void import_reject_input(struct import *im, struct input_location at, const char
         va_start(args, format);
         char *text = arena_format_va(&im->arena, format, args);
         va_end(args);
-        record_remark(im, REMARK_NEEDS_EDIT, at, NULL, text);
+        record_remark(im, REMARK_NEEDS_EDIT, at, nullptr, text);
         im->failed = true;
 }
 
@@ -263,7 +263,7 @@ static void print_rejected_inputs(const struct import *im, FILE *to)
 /* Only one director can synchronize connections, and no input says which network is private. */
 static void recommend_synchronization(struct import *im, const char *name)
 {
-        const struct import_item *first = NULL;
+        const struct import_item *first = nullptr;
 
         for (const struct import_item *group = im->root.first; group; group = group->next) {
                 const struct import_item *director = import_find_item(group, "director");
@@ -280,7 +280,7 @@ static void recommend_synchronization(struct import *im, const char *name)
 enum import_result import_finish(struct import *im, const char *name, FILE *to, FILE *report)
 {
         struct output_validation validation = {im, name, false};
-        char *text = NULL;
+        char *text = nullptr;
         size_t size = 0;
 
         if (im->failed) {

@@ -64,10 +64,10 @@ static void notify_parent_ready(struct daemon_context *context)
 static void finish_shutdown(struct daemon_context *context)
 {
         for (size_t i = 0; i < SIGNAL_COUNT; i++)
-                uv_close((uv_handle_t *)&context->signal[i], NULL);
-        uv_close((uv_handle_t *)&context->poll_timer, NULL);
-        uv_close((uv_handle_t *)&context->retry_timer, NULL);
-        uv_close((uv_handle_t *)&context->log_flush, NULL);
+                uv_close((uv_handle_t *)&context->signal[i], nullptr);
+        uv_close((uv_handle_t *)&context->poll_timer, nullptr);
+        uv_close((uv_handle_t *)&context->retry_timer, nullptr);
+        uv_close((uv_handle_t *)&context->log_flush, nullptr);
         director_free(context->director);
         ldirectord_remove_pid_file(context->instance);
         ldirectord_mail_shutdown();
@@ -126,7 +126,7 @@ static const struct ldirectord_service *find_parsed_service(const struct daemon_
 {
         return planned && planned->index_in_file < context->instance->file.service_count
                        ? &context->instance->file.service[planned->index_in_file]
-                       : NULL;
+                       : nullptr;
 }
 
 static void on_ipvs_table_change(void *user, const struct lb_change *c)
@@ -192,7 +192,7 @@ static void reload_config(struct daemon_context *context)
 
         /* Detach the old `execute` list, so that the reload does not free it. update_child_instances()
          * compares it with the new list. */
-        f->execute = NULL;
+        f->execute = nullptr;
         f->execute_count = 0;
         if (ldirectord_load_config(context->instance, false) < 0) {
                 f->execute = old;
@@ -229,8 +229,8 @@ static void on_callback_exit(void *user, int status)
 
 static void run_config_change_callback(struct daemon_context *context)
 {
-        static char *environment[] = {CHILD_PATH_VARIABLE, NULL};
-        char *argv[] = {context->instance->file.callback, context->instance->config, NULL};
+        static char *environment[] = {CHILD_PATH_VARIABLE, nullptr};
+        char *argv[] = {context->instance->file.callback, context->instance->config, nullptr};
         struct child *child;
         const struct child_setup setup = {.loop = &context->loop,
                                           .argv = argv,

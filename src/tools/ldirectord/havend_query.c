@@ -39,11 +39,11 @@ static json_t *query_havend(const char *command, bool *ret_runs)
 {
         struct timeval timeout = {.tv_sec = REQUEST_TIMEOUT_S};
         struct control_connection c = {.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
-        json_t *answer = NULL;
+        json_t *answer = nullptr;
 
         *ret_runs = false;
         if (c.fd == -1)
-                return NULL;
+                return nullptr;
         /* The send timeout also limits connect(). */
         setsockopt(c.fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
         *ret_runs = probe_havend(c.fd);
@@ -55,14 +55,13 @@ static json_t *query_havend(const char *command, bool *ret_runs)
 
 static bool uses_config_file(const json_t *director, const char *config)
 {
-        char *real = realpath(config, NULL);
+        char *real = realpath(config, nullptr);
         const json_t *file;
         bool found = false;
         size_t i;
 
-        json_array_foreach(json_object_get(director, "files"), i, file)
-        {
-                char *resolved = realpath(json_string_value(file), NULL);
+        json_array_foreach (json_object_get(director, "files"), i, file) {
+                char *resolved = realpath(json_string_value(file), nullptr);
                 found |= real && resolved && strcmp(real, resolved) == 0;
                 free(resolved);
         }
@@ -84,8 +83,7 @@ enum havend_config_usage ldirectord_query_havend_config_use(const char *config, 
         size_t i;
 
         text_copy(who, 128, json_get_string(answer, "error"));
-        json_array_foreach(json_object_get(lvs, "directors"), i, director)
-        {
+        json_array_foreach (json_object_get(lvs, "directors"), i, director) {
                 if (found != HAVEND_USAGE_NONE || !uses_config_file(director, config))
                         continue;
                 found = json_has_string(director, "state", "active") ? HAVEND_USAGE_ACTIVE

@@ -54,7 +54,7 @@ void ldirectord_log_open(const struct ldirectord_instance *instance)
         ldirectord_log_flush();
         logger.pid = getpid();
         text_copy(logger.name, sizeof(logger.name), instance->name);
-        logger.stream = instance->debug ? stderr : instance->file.supervised ? stdout : NULL;
+        logger.stream = instance->debug ? stderr : instance->file.supervised ? stdout : nullptr;
         text_copy(logger.path, sizeof(logger.path), to[0] == '/' ? to : "");
         if (to[0] != '/') {
                 closelog();
@@ -80,7 +80,7 @@ void ldirectord_log_flush(void)
 
 static void format_timestamp(char *text, size_t size)
 {
-        time_t now = time(NULL);
+        time_t now = time(nullptr);
         struct tm local;
 
         text[0] = '\0';
@@ -255,7 +255,7 @@ static const struct ldirectord_server *find_parsed_server(const struct ldirector
                 if (service->server[i].port == planned->configured_port &&
                     ip_equal(&service->server[i].ip, &planned->real.ip))
                         return &service->server[i];
-        return NULL;
+        return nullptr;
 }
 
 void ldirectord_write_monitor_file(const struct ldirectord_service *service,
@@ -263,7 +263,7 @@ void ldirectord_write_monitor_file(const struct ldirectord_service *service,
 {
         const struct ldirectord_server *s = find_parsed_server(service, planned);
         char when[64];
-        FILE *to = s ? fopen(service->monitorfile, "ae") : NULL;
+        FILE *to = s ? fopen(service->monitorfile, "ae") : nullptr;
 
         if (!to)
                 return;

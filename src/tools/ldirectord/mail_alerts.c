@@ -58,7 +58,7 @@ static void on_delivery_timeout(uv_timer_t *timer)
 
 static void on_mailer_exit(void *user, int status)
 {
-        mail_queue.child = NULL;
+        mail_queue.child = nullptr;
         uv_timer_stop(&mail_queue.limit);
         if (child_status_exec_errno(status))
                 ldirectord_log("cannot send mail: %s", strerror(child_status_exec_errno(status)));
@@ -78,9 +78,10 @@ static void on_mailer_exit(void *user, int status)
  * it. */
 static int spawn_mailer(const struct queued_mail *mail)
 {
-        static char *environment[] = {CHILD_PATH_VARIABLE, (char *)"LANG=C", NULL};
-        char program[PATH_SIZE], *by_server[] = {program, (char *)"mail", NULL},
-                                 *by_sendmail[] = {(char *)SENDMAIL_PATH, (char *)"-t", (char *)"-i", NULL};
+        static char *environment[] = {CHILD_PATH_VARIABLE, (char *)"LANG=C", nullptr};
+        char program[PATH_SIZE],
+                *by_server[] = {program, (char *)"mail", nullptr},
+                *by_sendmail[] = {(char *)SENDMAIL_PATH, (char *)"-t", (char *)"-i", nullptr};
         int error = mail->use_smtp ? path_find_program("haven-alert", program) : 0;
         auto_close int fd = error ? error : memory_file_create("mail", mail->text, strlen(mail->text));
         const struct child_setup setup = {.loop = mail_queue.loop,
@@ -108,8 +109,8 @@ static void send_next_mail(void)
                         ldirectord_log("cannot send mail: %s", strerror(-error));
         }
         if (mail_queue.ending && !mail_queue.child && mail_queue.loop) {
-                uv_close((uv_handle_t *)&mail_queue.limit, NULL);
-                mail_queue.loop = NULL;
+                uv_close((uv_handle_t *)&mail_queue.limit, nullptr);
+                mail_queue.loop = nullptr;
         }
 }
 
@@ -130,7 +131,7 @@ static void ldirectord_mail_enqueue(uv_loop_t *loop, bool by_server, const char 
                 ldirectord_log("the mail queue is full; discarding the oldest mail");
                 free(dequeue_mail());
         }
-        mail->next = NULL;
+        mail->next = nullptr;
         mail->use_smtp = by_server;
         memcpy(mail->text, text, size);
         if (mail_queue.first)
@@ -197,7 +198,7 @@ static void queue_for_smtp(uv_loop_t *loop, const char *server, const char *from
         char url[300], id[40], *list = strdup(to), *rest;
         json_t *addresses = json_array();
 
-        for (char *one = strtok_r(list, ",", &rest); one; one = strtok_r(NULL, ",", &rest))
+        for (char *one = strtok_r(list, ",", &rest); one; one = strtok_r(nullptr, ",", &rest))
                 json_array_append_new(addresses, json_string(one + strspn(one, " \t")));
         free(list);
         snprintf(url, sizeof(url), "smtp://%s", server);
@@ -206,7 +207,7 @@ static void queue_for_smtp(uv_loop_t *loop, const char *server, const char *from
                 json_pack("{s:s, s:s, s:s, s:o, s:s, s:s, s:s, s:s, s:s, s:i}", "kind", "mail", "server", url,
                           "tls", "off", "to", addresses, "from", from ? from : "", "subject", subject, "body",
                           body, "id", id, "cluster", "ldirectord", "timeout_ms", SMTP_TIMEOUT_MS);
-        auto_free char *text = message ? json_dumps(message, JSON_COMPACT) : NULL;
+        auto_free char *text = message ? json_dumps(message, JSON_COMPACT) : nullptr;
         if (text)
                 ldirectord_mail_enqueue(loop, true, text);
 }
@@ -323,7 +324,7 @@ static const struct ldirectord_service *find_service_of_down_server(const struct
                         if (ip_equal(&service->server[s].ip, &down_servers[i].ip))
                                 return service;
         }
-        return NULL;
+        return nullptr;
 }
 
 void ldirectord_mail_reminders(uv_loop_t *loop, const struct ldirectord_file *f, enum ldirectord_state state)

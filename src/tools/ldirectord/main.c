@@ -84,7 +84,7 @@ static int resolve_host(void *user, const char *name, sa_family_t family, struct
         const struct addrinfo hints = {.ai_family = family, .ai_socktype = SOCK_STREAM};
         struct addrinfo *found;
 
-        if (getaddrinfo(name, NULL, &hints, &found) != 0)
+        if (getaddrinfo(name, nullptr, &hints, &found) != 0)
                 return -ENOENT;
         ip_from_sockaddr(found->ai_addr, ret_ip);
         freeaddrinfo(found);
@@ -183,7 +183,7 @@ static pid_t find_daemon_pid(const struct ldirectord_instance *instance)
 
         if (file_read(instance->pid_path, text, sizeof(text) - 1) < 0)
                 return 0;
-        pid = strtol(text, NULL, 10);
+        pid = strtol(text, nullptr, 10);
         if (pid <= 1)
                 return -1;
         auto_free char **arguments = proc_read_arguments((pid_t)pid);
@@ -210,7 +210,7 @@ static int run_in_foreground(char *const *argv)
 
 int ldirectord_run_child_instance(const char *config, const char *command)
 {
-        char self[PATH_SIZE], *argv[] = {self, (char *)config, (char *)command, NULL};
+        char self[PATH_SIZE], *argv[] = {self, (char *)config, (char *)command, nullptr};
 
         path_own_executable("", self);
         ldirectord_log_flush();
@@ -265,7 +265,7 @@ static bool has_ipvs(void)
         int error = ipvs_open(&kernel);
 
         if (error == -ENOENT) {
-                (void)run_in_foreground((char *[]){"/sbin/modprobe", "-q", "ip_vs", NULL});
+                (void)run_in_foreground((char *[]){"/sbin/modprobe", "-q", "ip_vs", nullptr});
                 error = ipvs_open(&kernel);
         }
         if (!error)
@@ -383,15 +383,15 @@ static int handle_cluster_managed_config(const struct ldirectord_instance *insta
 
 int main(int argc, char **argv)
 {
-        static const struct option longs[] = {{"debug", no_argument, NULL, 'd'},
-                                              {"help", no_argument, NULL, 'h'},
-                                              {"version", no_argument, NULL, 'v'},
+        static const struct option longs[] = {{"debug", no_argument, nullptr, 'd'},
+                                              {"help", no_argument, nullptr, 'h'},
+                                              {"version", no_argument, nullptr, 'v'},
                                               {0}};
         static struct ldirectord_instance instance;
         char who[128] = "";
         int option;
 
-        while ((option = getopt_long(argc, argv, "+dhv", longs, NULL)) != -1) {
+        while ((option = getopt_long(argc, argv, "+dhv", longs, nullptr)) != -1) {
                 bool asked = optind > 1 && strcmp(argv[optind - 1], "-?") == 0;
                 if (option == 'h' || (option == '?' && asked)) {
                         usage();

@@ -41,7 +41,7 @@ bool file_transfer_send(const json_t *tree, const json_t *wanted,
 
         for (size_t i = 0; i < json_array_size(wanted); i++) {
                 const char *path = json_string_value(json_array_get(wanted, i));
-                const json_t *entry = path ? json_object_get(tree, path) : NULL;
+                const json_t *entry = path ? json_object_get(tree, path) : nullptr;
                 if (!json_has_string(entry, "type", "file")) {
                         text_copy(why, FILE_TRANSFER_ERROR_SIZE,
                                   "the receiver has asked for a file that was not offered");

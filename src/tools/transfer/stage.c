@@ -70,8 +70,9 @@ static bool check_owner(const struct file_transfer *t, const char *name, const j
         if (!find_owner(entry, &uid, &gid))
                 return fail(why, "the user or group of %s (%s:%s) does not exist here; create it", name,
                             json_get_string(entry, "user"), json_get_string(entry, "group"));
-        const struct passwd *user = json_is_integer(json_object_get(entry, "user")) ? getpwuid(uid) : NULL;
-        const struct group *group = json_is_integer(json_object_get(entry, "group")) ? getgrgid(gid) : NULL;
+        const struct passwd *user = json_is_integer(json_object_get(entry, "user")) ? getpwuid(uid) : nullptr;
+        const struct group *group =
+                json_is_integer(json_object_get(entry, "group")) ? getgrgid(gid) : nullptr;
         return t->keeps_numbers || (!user && !group) ||
                fail(why,
                     "the %s ID %u of %s has no name on the sending node, but belongs to %s here; give the file a named owner",
@@ -112,8 +113,7 @@ static bool write_attributes(int fd, const char *link, const json_t *entry)
         json_t *value, *capability = json_object_get(entry, "capability");
         const char *name;
 
-        json_object_foreach(json_object_get(entry, "labels"), name, value)
-        {
+        json_object_foreach (json_object_get(entry, "labels"), name, value) {
                 if (!write_attribute(fd, link, name, value))
                         return false;
         }
@@ -132,7 +132,8 @@ static int write_metadata(const struct file_transfer *t, int fd, const json_t *e
         int error = fchown(fd, uid, gid) == 0 ? file_acl_write(fd, entry) : -errno;
         if (error)
                 return error;
-        if (fchmod(fd, (mode_t)json_get_integer(entry, "mode")) == -1 || !write_attributes(fd, NULL, entry) ||
+        if (fchmod(fd, (mode_t)json_get_integer(entry, "mode")) == -1 ||
+            !write_attributes(fd, nullptr, entry) ||
             (json_object_get(entry, "mtime") && futimens(fd, (struct timespec[]){time, time}) == -1))
                 return -errno;
         return sync_file(t, fd);
@@ -193,7 +194,7 @@ static void remove_stage(const char *path)
 {
         auto_close int parent = file_tree_open_parent(path);
         int fd = parent < 0 ? -1 : openat(parent, FILE_TREE_STAGE_NAME, OPEN_DIRECTORY);
-        auto_closedir DIR *stage = fd < 0 ? NULL : fdopendir(fd);
+        auto_closedir DIR *stage = fd < 0 ? nullptr : fdopendir(fd);
         struct stat st;
 
         if (!stage || fstat(fd, &st) == -1 || st.st_uid != geteuid() || st.st_mode & 077)
@@ -265,20 +266,18 @@ static json_t *list_steps(json_t *old, json_t *tree)
         json_auto_t *links = json_array(), *last = json_array();
         const char *name;
 
-        json_object_foreach(old, name, entry)
-        {
+        json_object_foreach (old, name, entry) {
                 const json_t *fresh = json_object_get(tree, name);
                 if (!fresh || is_directory(fresh) != is_directory(entry))
-                        add_step(steps, 0, name, entry, NULL);
+                        add_step(steps, 0, name, entry, nullptr);
         }
-        json_object_foreach(tree, name, entry)
-        {
+        json_object_foreach (tree, name, entry) {
                 json_t *present = json_object_get(old, name),
                        *list = json_has_string(entry, "type", "link") ? links : steps;
                 if (json_equal(entry, present))
                         continue;
                 if (is_directory(entry) != is_directory(present))
-                        present = NULL;
+                        present = nullptr;
                 json_auto_t *first =
                         is_directory(present) ? narrow_directory(present, entry) : json_incref(entry);
                 if (is_directory(present))
@@ -295,7 +294,7 @@ static bool check_removable(const char *path, const json_t *old, char why[static
 {
         auto_close int at = file_tree_open_parent(path);
         int fd = at < 0 ? -1 : openat(at, strrchr(path, '/') + 1, OPEN_DIRECTORY);
-        auto_closedir DIR *directory = fd < 0 ? NULL : fdopendir(fd);
+        auto_closedir DIR *directory = fd < 0 ? nullptr : fdopendir(fd);
 
         for (const struct dirent *e; (e = directory_next(directory));)
                 if (!json_object_get(old, PATH_FORMAT("%s/%s", path, e->d_name)))
@@ -456,23 +455,23 @@ json_t *file_transfer_stage(struct file_transfer *t, const char *path, json_t *o
 
         if (!file_tree_is_valid(tree, path)) {
                 fail(why, "the files received for %s are malformed", path);
-                return NULL;
+                return nullptr;
         }
         if (!check_complete(t, why) || !stage_steps(t, add_job(t, path, old, tree), why))
-                return NULL;
+                return nullptr;
         for (size_t i = 0; i < json_array_size(t->awaited); i++)
                 json_array_append(wanted, json_object_get(json_array_get(t->awaited, i), "path"));
         int error = begin_next_file(t);
         if (error)
                 fail_to_write(t, error, why);
-        return error ? NULL : json_incref(wanted);
+        return error ? nullptr : json_incref(wanted);
 }
 
 /* --- The replaced files --- */
 
 static int create_backup_directory(const char *directory, char path[static PATH_MAX + 1])
 {
-        time_t now = time(NULL);
+        time_t now = time(nullptr);
         char stamp[32];
         struct tm tm;
 
@@ -494,8 +493,7 @@ bool file_transfer_save_replaced(struct file_transfer *t, const char *directory,
                 return false;
         for (size_t i = 0; i < json_array_size(t->jobs); i++) {
                 json_t *job = json_array_get(t->jobs, i);
-                json_object_foreach(json_object_get(job, "old"), name, entry)
-                {
+                json_object_foreach (json_object_get(job, "old"), name, entry) {
                         if (!directory ||
                             json_equal(entry, json_object_get(json_object_get(job, "tree"), name)))
                                 continue;
@@ -525,8 +523,8 @@ static int place_directory(const struct file_transfer *t, int stage, const char 
         struct stat st;
 
         if (fstatat(at, name, &st, AT_SYMLINK_NOFOLLOW) == 0)
-                return write_entry(t, at, name, entry, NULL);
-        int error = write_entry(t, stage, temporary, entry, NULL);
+                return write_entry(t, at, name, entry, nullptr);
+        int error = write_entry(t, stage, temporary, entry, nullptr);
         return error || renameat(stage, temporary, at, name) == 0 ? error : -errno;
 }
 
@@ -544,8 +542,7 @@ static int change_entry(const struct file_transfer *t, int stage, const json_t *
                 return at;
         if (is_directory(to)) {
                 error = place_directory(t, stage, prepared, at, name, to);
-                json_object_foreach(json_object_get(from, "labels"), label, value)
-                {
+                json_object_foreach (json_object_get(from, "labels"), label, value) {
                         if (!json_object_get(json_object_get(to, "labels"), label))
                                 (void)lremovexattr(PATH_FORMAT("/proc/self/fd/%d/%s", at, name), label);
                 }

@@ -74,7 +74,7 @@ static struct sse_message *message_new(const char *line, size_t n)
         struct sse_message *m = malloc(sizeof(*m) + sizeof(before) + n + sizeof(after));
 
         if (!m)
-                return NULL;
+                return nullptr;
         m->ref_count = 1;
         m->length = (size_t)(stpcpy(mempcpy(stpcpy(m->text, before), line, n), after) - m->text);
         return m;
@@ -125,7 +125,7 @@ static void unsubscribe_from_havend(struct event_stream_hub *hub)
         web_ipc_close(&hub->status_connection);
         web_ipc_close(&hub->event_connection);
         message_unref(hub->status);
-        hub->status = NULL;
+        hub->status = nullptr;
         hub->reconnect_at = instant_add(instant_now(), RECONNECT_DELAY);
 }
 
@@ -144,7 +144,7 @@ struct event_stream_hub *web_stream_hub_new(const char *run_dir, int fds)
         struct event_stream_hub *hub = calloc(1, sizeof(*hub));
 
         if (!hub)
-                return NULL;
+                return nullptr;
         hub->run_dir = run_dir;
         hub->epoll_fd = fds;
         hub->status_connection = (struct web_ipc_connection){
@@ -173,9 +173,9 @@ static struct sse_message *next_message(struct event_stream *stream)
 {
         if (stream->count == 0 && stream->pending_status) {
                 stream->queue[stream->count++] = stream->pending_status;
-                stream->pending_status = NULL;
+                stream->pending_status = nullptr;
         }
-        return stream->count ? stream->queue[0] : NULL;
+        return stream->count ? stream->queue[0] : nullptr;
 }
 
 static ssize_t on_stream_writable(void *user, uint64_t position, char *to, size_t capacity)
@@ -226,12 +226,12 @@ struct MHD_Response *web_stream_open(struct event_stream_hub *live, struct MHD_C
         while (stream < live->stream + STREAMS_MAX && stream->connection)
                 stream++;
         if (stream == live->stream + STREAMS_MAX)
-                return NULL;
+                return nullptr;
         bool stale = instant_reached(instant_now(), instant_add(live->status_received, STATUS_MAX_AGE));
         *stream = (struct event_stream){.hub = live,
                                         .connection = c,
                                         .expires_at = instant_add(instant_now(), STREAM_MAX_DURATION),
-                                        .pending_status = stale ? NULL : message_ref(live->status)};
+                                        .pending_status = stale ? nullptr : message_ref(live->status)};
         if (id)
                 stream->id = *id;
         struct MHD_Response *r = MHD_create_response_from_callback(
@@ -239,7 +239,7 @@ struct MHD_Response *web_stream_open(struct event_stream_hub *live, struct MHD_C
         if (!r) {
                 message_unref(stream->pending_status);
                 *stream = (struct event_stream){0};
-                return NULL;
+                return nullptr;
         }
         live->count++;
         return r;

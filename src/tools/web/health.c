@@ -70,7 +70,7 @@ static const json_t *find_by_field(const json_t *list, const char *key, const ch
         for (size_t i = 0; i < json_array_size(list); i++)
                 if (json_has_string(json_array_get(list, i), key, name))
                         return json_array_get(list, i);
-        return NULL;
+        return nullptr;
 }
 
 static const char *local_node_name(const json_t *view)

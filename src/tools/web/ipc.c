@@ -46,7 +46,7 @@ void web_ipc_close(struct web_ipc_connection *connection)
 {
         cleanup_close(&connection->fd);
         free(connection->buffer);
-        connection->buffer = NULL;
+        connection->buffer = nullptr;
         connection->used = connection->capacity = 0;
 }
 
@@ -57,7 +57,7 @@ static bool grow_buffer(struct web_ipc_connection *connection)
 
         if (connection->used < connection->capacity)
                 return true;
-        char *text = capacity <= WEB_IPC_LINE_MAX ? realloc(connection->buffer, capacity) : NULL;
+        char *text = capacity <= WEB_IPC_LINE_MAX ? realloc(connection->buffer, capacity) : nullptr;
         if (!text)
                 return false;
         connection->buffer = text;

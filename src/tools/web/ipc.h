@@ -24,7 +24,7 @@ void web_ipc_dispatch(int epoll_fd);
 /* Connects to havend and sends `request`, which consists of complete lines. `connection` must not be open
  * yet, and its callbacks must be set. Returns 0 or a negative errno. */
 [[nodiscard]] int web_ipc_open(struct web_ipc_connection *connection, int epoll_fd, const char *run_dir,
-                 const char *request);
+                               const char *request);
 /* Like web_ipc_open(), but uses a socket that is already connected. Takes ownership of `fd`. */
 int web_ipc_attach_fd(struct web_ipc_connection *connection, int epoll_fd, int fd);
 /* Closes the connection, and frees its buffer. Does nothing if the connection is already closed. */

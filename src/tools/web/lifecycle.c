@@ -77,7 +77,7 @@ static bool has_successor(void)
 {
         char text[PID_TEXT_SIZE] = "";
 
-        return pread(pid_fd, text, sizeof(text) - 1, 0) <= 0 || strtol(text, NULL, 10) != getpid();
+        return pread(pid_fd, text, sizeof(text) - 1, 0) <= 0 || strtol(text, nullptr, 10) != getpid();
 }
 
 void web_lifecycle_on_core_closed(void)

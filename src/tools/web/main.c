@@ -95,7 +95,7 @@ static int load_credentials(struct tls_credentials *entry, const gnutls_datum_t 
         entry->count = count;
         error = gnutls_privkey_init(&entry->key);
         return error < 0 ? error
-                         : gnutls_privkey_import_x509_raw(entry->key, key, GNUTLS_X509_FMT_PEM, NULL, 0);
+                         : gnutls_privkey_import_x509_raw(entry->key, key, GNUTLS_X509_FMT_PEM, nullptr, 0);
 }
 
 /* Installs a certificate chain and its key, both in PEM format. TLS handshakes fail until this function has
@@ -221,7 +221,7 @@ static void on_request_completed(void *user, struct MHD_Connection *c, void **be
         json_decref(request->partial_results);
         explicit_bzero(request->body, sizeof(request->body)); /* The body may contain a password. */
         free(request);
-        *begun = NULL;
+        *begun = nullptr;
 }
 
 static int open_listening_socket(const struct ip *ip, uint16_t port)
@@ -252,21 +252,22 @@ static struct MHD_Daemon *start_http_daemon(struct web_server *s, int fd, bool t
         const struct MHD_OptionItem secure[] = {
                 {MHD_OPTION_HTTPS_CERT_CALLBACK, 0, (void *)on_certificate_request},
                 {MHD_OPTION_HTTPS_PRIORITIES, 0, "SECURE128:+SECURE192:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2"},
-                {MHD_OPTION_END, 0, NULL}};
+                {MHD_OPTION_END, 0, nullptr}};
 
-        return MHD_start_daemon(
-                MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | (tls ? MHD_USE_TLS : 0), 0, NULL, NULL, on_request,
-                &s->web, MHD_OPTION_NOTIFY_COMPLETED, on_request_completed, &s->web, MHD_OPTION_LISTEN_SOCKET,
-                fd, MHD_OPTION_CONNECTION_LIMIT, limits->total, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-                (size_t)CONNECTION_MEMORY_LIMIT, MHD_OPTION_PER_IP_CONNECTION_LIMIT, limits->per_client,
-                MHD_OPTION_CONNECTION_TIMEOUT, CONNECTION_TIMEOUT_S, MHD_OPTION_ARRAY,
-                tls ? secure : &secure[ARRAY_SIZE(secure) - 1], MHD_OPTION_END);
+        return MHD_start_daemon(MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | (tls ? MHD_USE_TLS : 0), 0,
+                                nullptr, nullptr, on_request, &s->web, MHD_OPTION_NOTIFY_COMPLETED,
+                                on_request_completed, &s->web, MHD_OPTION_LISTEN_SOCKET, fd,
+                                MHD_OPTION_CONNECTION_LIMIT, limits->total,
+                                MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_MEMORY_LIMIT,
+                                MHD_OPTION_PER_IP_CONNECTION_LIMIT, limits->per_client,
+                                MHD_OPTION_CONNECTION_TIMEOUT, CONNECTION_TIMEOUT_S, MHD_OPTION_ARRAY,
+                                tls ? secure : &secure[ARRAY_SIZE(secure) - 1], MHD_OPTION_END);
 }
 
 static void add_listener(struct web_server *s, const struct ip *ip, uint16_t port, bool tls)
 {
         int fd = open_listening_socket(ip, port);
-        struct MHD_Daemon *d = fd < 0 ? NULL : start_http_daemon(s, fd, tls);
+        struct MHD_Daemon *d = fd < 0 ? nullptr : start_http_daemon(s, fd, tls);
         char text[IP_TEXT_SIZE], cause[PRIVILEGE_TEXT_SIZE];
 
         if (d)
@@ -476,7 +477,7 @@ static bool parse_arguments(struct web_server *s, int argc, char **argv)
         w->host = calloc((size_t)argc, sizeof(*w->host));
         for (int o; w->host && (o = getopt(argc, argv, "d:p:a:t:x:l:n:s:c:k:u:")) != -1;)
                 good &= parse_option(s, o, optarg);
-        w->logins_enabled = s->secret_path[SECRET_USERS] != NULL;
+        w->logins_enabled = s->secret_path[SECRET_USERS] != nullptr;
         return good && w->host && s->run_dir && w->port && w->listen_count;
 }
 

@@ -12,17 +12,17 @@
 #include <stdint.h>
 #include <string.h>
 
-static const char *const node_states[] = {"online", "standby", "offline", "leaving", NULL};
+static const char *const node_states[] = {"online", "standby", "offline", "leaving", nullptr};
 static const char *const group_states[] = {"started", "starting", "stopping", "stopped",
-                                           "failed",  "blocked",  "unknown",  NULL};
-static const char *const health_states[] = {"ok", "warning", "critical", "unknown", NULL};
-static const char *const severities[] = {"warning", "redundancy-lost", "service-down", NULL};
+                                           "failed",  "blocked",  "unknown",  nullptr};
+static const char *const health_states[] = {"ok", "warning", "critical", "unknown", nullptr};
+static const char *const severities[] = {"warning", "redundancy-lost", "service-down", nullptr};
 
 static const struct metric {
         const char *name, *type, *labels, *help;
 } metric_list[] = {
 #include "tools/web/metric_list.def"
-        {NULL, NULL, NULL, NULL},
+        {nullptr, nullptr, nullptr, nullptr},
 };
 
 static void print_metric_header(FILE *to, const char *name)
@@ -36,7 +36,7 @@ static void print_metric_header(FILE *to, const char *name)
 }
 
 /* The labels of a sample, as alternating names and values. */
-#define LABELS(...) ((const char *const[]){__VA_ARGS__, NULL})
+#define LABELS(...) ((const char *const[]){__VA_ARGS__, nullptr})
 
 static void print_label(FILE *to, const char *before, const char *name, const char *value)
 {
@@ -64,7 +64,7 @@ static void print_sample(FILE *to, const char *name, const char *const *labels, 
 static void print_gauge(FILE *to, const char *name, double value)
 {
         print_metric_header(to, name);
-        print_sample(to, name, NULL, value);
+        print_sample(to, name, nullptr, value);
 }
 
 static void print_cluster_metrics(const json_t *view, FILE *to)
@@ -132,8 +132,7 @@ static void print_states(const json_t *list, const char *name, const char *what,
         size_t i;
 
         print_metric_header(to, name);
-        json_array_foreach(list, i, one)
-        {
+        json_array_foreach (list, i, one) {
                 for (const char *const *s = states; *s; s++)
                         print_sample(to, name, LABELS(what, json_get_string(one, "name"), "state", *s),
                                      strcmp(json_get_string(one, "state"), *s) == 0);
@@ -148,10 +147,8 @@ static void for_each_nested(const json_t *outer, const char *key,
         const json_t *one, *inner;
         size_t i, k;
 
-        json_array_foreach(outer, i, one)
-        {
-                json_array_foreach(json_object_get(one, key), k, inner)
-                {
+        json_array_foreach (outer, i, one) {
+                json_array_foreach (json_object_get(one, key), k, inner) {
                         each(one, inner, to);
                 }
         }
@@ -189,8 +186,7 @@ static bool is_group_active(const json_t *view, const json_t *group)
         const json_t *place;
         size_t i;
 
-        json_array_foreach(json_object_get(group, "everywhere"), i, place)
-        {
+        json_array_foreach (json_object_get(group, "everywhere"), i, place) {
                 if (strcmp(json_get_string(place, "node"), self) == 0)
                         return json_has_string(place, "state", "started");
         }
@@ -213,20 +209,17 @@ static void print_group_metrics(const json_t *view, FILE *to)
         size_t i;
 
         print_metric_header(to, "group_active");
-        json_array_foreach(groups, i, group)
-        {
+        json_array_foreach (groups, i, group) {
                 print_sample(to, "group_active", LABELS("group", json_get_string(group, "name")),
                              is_group_active(view, group));
         }
         print_metric_header(to, "group_everywhere");
-        json_array_foreach(groups, i, group)
-        {
+        json_array_foreach (groups, i, group) {
                 print_sample(to, "group_everywhere", LABELS("group", json_get_string(group, "name")),
-                             json_object_get(group, "everywhere") != NULL);
+                             json_object_get(group, "everywhere") != nullptr);
         }
         print_metric_header(to, "group_started_timestamp_seconds");
-        json_array_foreach(groups, i, group)
-        {
+        json_array_foreach (groups, i, group) {
                 if (json_get_integer(group, "since_us") > 0)
                         print_sample(to, "group_started_timestamp_seconds",
                                      LABELS("group", json_get_string(group, "name")),
@@ -251,8 +244,7 @@ static void print_failover_metrics(const json_t *view, FILE *to)
         size_t i;
 
         print_metric_header(to, "takeover_seconds");
-        json_array_foreach(json_object_get(view, "groups"), i, group)
-        {
+        json_array_foreach (json_object_get(view, "groups"), i, group) {
                 if (json_object_get(group, "everywhere"))
                         continue;
                 print_failover_samples(group, "lost", to);
@@ -268,10 +260,8 @@ static void print_group_failures(const json_t *view, FILE *to)
         size_t i, k;
 
         print_metric_header(to, "group_failed");
-        json_array_foreach(json_object_get(view, "groups"), i, group)
-        {
-                json_array_foreach(json_object_get(view, "nodes"), k, node)
-                {
+        json_array_foreach (json_object_get(view, "groups"), i, group) {
+                json_array_foreach (json_object_get(view, "nodes"), k, node) {
                         const char *name = json_get_string(node, "name");
                         print_sample(to, "group_failed",
                                      LABELS("group", json_get_string(group, "name"), "node", name),
@@ -321,16 +311,14 @@ static void print_watch_and_packet_counts(const json_t *view, FILE *to)
         size_t i;
 
         print_metric_header(to, "watch_services");
-        json_array_foreach(json_object_get(view, "watches"), i, one)
-        {
+        json_array_foreach (json_object_get(view, "watches"), i, one) {
                 for (size_t s = 0; s < 3; s++)
                         print_sample(to, "watch_services",
                                      LABELS("watch", json_get_string(one, "name"), "state", states[s]),
                                      (double)json_get_integer(one, states[s]));
         }
         print_metric_header(to, "packets_refused_total");
-        json_array_foreach(json_object_get(view, "refused"), i, one)
-        {
+        json_array_foreach (json_object_get(view, "refused"), i, one) {
                 print_sample(to, "packets_refused_total", LABELS("reason", json_get_string(one, "reason")),
                              (double)json_get_integer(one, "count"));
         }
@@ -352,8 +340,7 @@ static double service_active_connections(const json_t *service)
         int64_t sum = 0;
         size_t i;
 
-        json_array_foreach(json_object_get(service, "servers"), i, server)
-        {
+        json_array_foreach (json_object_get(service, "servers"), i, server) {
                 sum += json_get_integer(server, "active");
         }
         return (double)sum;
@@ -378,10 +365,8 @@ static void print_virtual_service_metrics(const json_t *directors, FILE *to)
 
         for (size_t r = 0; json_array_size(directors) && r < ARRAY_SIZE(rows); r++) {
                 print_metric_header(to, rows[r].name);
-                json_array_foreach(directors, i, director)
-                {
-                        json_array_foreach(json_object_get(director, "services"), k, service)
-                        {
+                json_array_foreach (directors, i, director) {
+                        json_array_foreach (json_object_get(director, "services"), k, service) {
                                 print_sample(to, rows[r].name,
                                              LABELS("group", json_get_string(director, "group"), "virtual",
                                                     json_get_string(service, "service")),
@@ -443,10 +428,8 @@ static void print_server_metric(const struct server_metric *m, const json_t *dir
         const json_t *service, *server;
         size_t i, k;
 
-        json_array_foreach(json_object_get(director, "services"), i, service)
-        {
-                json_array_foreach(json_object_get(service, "servers"), k, server)
-                {
+        json_array_foreach (json_object_get(director, "services"), i, service) {
+                json_array_foreach (json_object_get(service, "servers"), k, server) {
                         double value = m->value(server);
                         if (value < 0)
                                 continue;
@@ -509,12 +492,11 @@ static void print_lock_metrics(const json_t *view, FILE *to)
         /* Export the cluster-wide locks only with a quorum, because this node's list of locks may otherwise
          * be outdated. */
         bool current = json_get_bool(json_object_get(view, "quorum"), "held");
-        const json_t *locks = current ? json_object_get(view, "locks") : NULL, *lock;
+        const json_t *locks = current ? json_object_get(view, "locks") : nullptr, *lock;
         size_t i;
 
         print_metric_header(to, "lock_held");
-        json_array_foreach(locks, i, lock)
-        {
+        json_array_foreach (locks, i, lock) {
                 if (json_get_string(lock, "node")[0])
                         print_sample(to, "lock_held",
                                      LABELS("lock", json_get_string(lock, "name"), "node",
@@ -522,8 +504,7 @@ static void print_lock_metrics(const json_t *view, FILE *to)
                                      1);
         }
         print_metric_header(to, "lock_waiting_nodes");
-        json_array_foreach(locks, i, lock)
-        {
+        json_array_foreach (locks, i, lock) {
                 print_sample(to, "lock_waiting_nodes", LABELS("lock", json_get_string(lock, "name")),
                              count_words(json_get_string(lock, "waiting")));
         }
@@ -543,22 +524,19 @@ static void print_health_check_metrics(const json_t *checks, FILE *to)
         size_t i;
 
         print_metric_header(to, "node_check_up");
-        json_array_foreach(json_object_get(checks, "own"), i, one)
-        {
+        json_array_foreach (json_object_get(checks, "own"), i, one) {
                 if (!json_has_string(one, "state", "unknown"))
                         print_sample(to, "node_check_up", LABELS("check", json_get_string(one, "name")),
                                      json_has_string(one, "state", "up"));
         }
         print_metric_header(to, "watched_up");
-        json_array_foreach(json_object_get(checks, "watched"), i, one)
-        {
+        json_array_foreach (json_object_get(checks, "watched"), i, one) {
                 if (!json_has_string(one, "state", "unknown"))
                         print_monitored_service_sample("watched_up", one, json_has_string(one, "state", "up"),
                                                        to);
         }
         print_metric_header(to, "watched_suppressed");
-        json_array_foreach(json_object_get(checks, "watched"), i, one)
-        {
+        json_array_foreach (json_object_get(checks, "watched"), i, one) {
                 print_monitored_service_sample("watched_suppressed", one, json_get_string(one, "quiet")[0],
                                                to);
         }

@@ -54,7 +54,7 @@ static const unsigned char page_words[] = {
 };
 
 #define PAGE_FILE(url_path, content_type, bytes) {url_path, content_type, bytes, sizeof(bytes)}
-#define SCRIPT_TYPE "text/javascript; charset=utf-8"
+#define SCRIPT_TYPE                              "text/javascript; charset=utf-8"
 
 static const struct dashboard_file files[] = {
         PAGE_FILE("/", "text/html; charset=utf-8", page_index),
@@ -79,5 +79,5 @@ const struct dashboard_file *dashboard_find_file(const char *url_path)
         for (size_t i = 0; i < ARRAY_SIZE(files); i++)
                 if (strcmp(files[i].url_path, url_path) == 0)
                         return &files[i];
-        return NULL;
+        return nullptr;
 }

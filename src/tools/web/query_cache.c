@@ -52,7 +52,7 @@ static void complete_query(struct cached_query *q, json_t *answer)
         if (answer && q->events)
                 json_object_set(answer, "events", q->events);
         json_decref(q->events);
-        q->events = NULL;
+        q->events = nullptr;
         q->completed_at = instant_now();
         while (*v) {
                 struct web_request *one = *v;
@@ -68,7 +68,7 @@ static void complete_query(struct cached_query *q, json_t *answer)
 static void on_response_line(void *user, char *line, size_t n)
 {
         struct cached_query *q = user;
-        json_t *json = json_loadb(line, n, 0, NULL), *event = json_object_get(json, "event");
+        json_t *json = json_loadb(line, n, 0, nullptr), *event = json_object_get(json, "event");
 
         if (!event) {
                 complete_query(q, json);
@@ -82,7 +82,7 @@ static void on_response_line(void *user, char *line, size_t n)
 
 static void on_connection_closed(void *user)
 {
-        complete_query(user, NULL);
+        complete_query(user, nullptr);
 }
 
 struct query_cache *query_cache_new(const char *run_dir, int fds)
@@ -90,7 +90,7 @@ struct query_cache *query_cache_new(const char *run_dir, int fds)
         struct query_cache *cache = calloc(1, sizeof(*cache));
 
         if (!cache)
-                return NULL;
+                return nullptr;
         cache->run_dir = run_dir;
         cache->epoll_fd = fds;
         for (size_t i = 0; i < QUERIES_MAX; i++)
@@ -106,7 +106,7 @@ struct query_cache *query_cache_new(const char *run_dir, int fds)
  * with the oldest answer among those that no HTTP request needs. Returns NULL if all slots are in use. */
 static struct cached_query *find_query_slot(struct query_cache *cache, const char *request)
 {
-        struct cached_query *oldest = NULL;
+        struct cached_query *oldest = nullptr;
 
         for (size_t i = 0; i < QUERIES_MAX; i++) {
                 struct cached_query *q = &cache->query[i];
@@ -142,7 +142,7 @@ static void send_query(struct cached_query *q, const char *request, span timeout
         snprintf(line, sizeof(line), "%s\n", request);
         q->deadline = instant_add(instant_now(), timeout);
         if (web_ipc_open(&q->connection, q->cache->epoll_fd, q->cache->run_dir, line) != 0)
-                complete_query(q, NULL);
+                complete_query(q, nullptr);
 }
 
 bool query_cache_fetch(struct query_cache *cache, struct web_request *http, const char *request, span fresh,
@@ -150,13 +150,13 @@ bool query_cache_fetch(struct query_cache *cache, struct web_request *http, cons
 {
         struct cached_query *q = http->query;
 
-        *ret_answer = NULL;
+        *ret_answer = nullptr;
         if (q && strcmp(q->request, request) != 0) {
                 query_cache_detach_request(cache, http);
-                q = NULL;
+                q = nullptr;
         }
         if (!q) {
-                q = strlen(request) < REQUEST_SIZE ? find_query_slot(cache, request) : NULL;
+                q = strlen(request) < REQUEST_SIZE ? find_query_slot(cache, request) : nullptr;
                 if (!q)
                         return true;
                 http->query = q;
@@ -175,7 +175,7 @@ bool query_cache_fetch_from_fd(struct query_cache *cache, struct web_request *re
         struct cached_query *q = request->query;
         char name[32];
 
-        *ret_answer = NULL;
+        *ret_answer = nullptr;
         if (!q) {
                 snprintf(name, sizeof(name), "beside %llu", ++cache->fd_query_serial);
                 q = find_query_slot(cache, name);
@@ -188,7 +188,7 @@ bool query_cache_fetch_from_fd(struct query_cache *cache, struct web_request *re
                 text_copy(q->request, sizeof(q->request), name);
                 q->deadline = instant_add(instant_now(), timeout);
                 if (web_ipc_attach_fd(&q->connection, cache->epoll_fd, fd) != 0)
-                        complete_query(q, NULL);
+                        complete_query(q, nullptr);
         }
         return get_response_or_suspend(q, request, ret_answer);
 }
@@ -203,7 +203,7 @@ void query_cache_detach_request(struct query_cache *cache, struct web_request *r
                 *at = request->next;
         if (request->query)
                 request->query->ref_count--;
-        request->query = NULL;
+        request->query = nullptr;
 }
 
 void query_cache_expire(struct query_cache *cache)
@@ -212,7 +212,7 @@ void query_cache_expire(struct query_cache *cache)
 
         for (size_t i = 0; i < QUERIES_MAX; i++)
                 if (is_query_pending(&cache->query[i]) && instant_reached(now, cache->query[i].deadline))
-                        complete_query(&cache->query[i], NULL);
+                        complete_query(&cache->query[i], nullptr);
 }
 
 int query_cache_next_timeout(const struct query_cache *cache)

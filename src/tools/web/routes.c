@@ -68,7 +68,7 @@ static enum MHD_Result reply_buffer(const struct web_request *request, unsigned 
 /* Replies with one line of plain text. */
 static enum MHD_Result reply_text(const struct web_request *request, unsigned status, const char *text)
 {
-        char *body = NULL;
+        char *body = nullptr;
         int n = asprintf(&body, "%s\n", text);
 
         return n < 0 ? MHD_NO : reply_buffer(request, status, "text/plain; charset=utf-8", body, (size_t)n);
@@ -78,7 +78,7 @@ static enum MHD_Result reply_text(const struct web_request *request, unsigned st
  * respond. */
 static enum MHD_Result reply_json(const struct web_request *request, const json_t *json)
 {
-        char *body = json ? json_dumps(json, JSON_INDENT(2)) : NULL;
+        char *body = json ? json_dumps(json, JSON_INDENT(2)) : nullptr;
 
         return body ? reply_buffer(request, MHD_HTTP_OK, "application/json", body, strlen(body))
                     : reply_text(request, MHD_HTTP_SERVICE_UNAVAILABLE, "havend does not respond");
@@ -157,7 +157,7 @@ static enum MHD_Result handle_login(struct web_context *w, struct web_request *r
  * which request_is_routine_command() is true, such as moving a group. */
 static enum MHD_Result forward_command(struct web_context *w, struct web_request *http, json_t *body)
 {
-        const json_t *answer = NULL;
+        const json_t *answer = nullptr;
 
         if (!http->query && web_account_is_read_only(http->id.name))
                 return reply_text(http, MHD_HTTP_FORBIDDEN, "permission denied: this account is read-only");
@@ -185,7 +185,7 @@ static enum MHD_Result dispatch_post(struct web_context *w, struct web_request *
                 log_info("web: logout from %s: user %s", request->client.address, s->name);
                 web_session_destroy(s);
         }
-        return reply_with_session_cookie(request, NULL);
+        return reply_with_session_cookie(request, nullptr);
 }
 
 /* Answers a POST request to /login, /logout or /order (which runs a cluster command). The request must use
@@ -209,7 +209,7 @@ static enum MHD_Result web_handle_post(struct web_context *w, struct web_request
                         "commands are accepted only over HTTPS, from the dashboard or with an API token");
         if (request->body_size == sizeof(request->body))
                 return reply_text(request, MHD_HTTP_CONTENT_TOO_LARGE, "the request body is too large");
-        json_auto_t *body = json_loadb(request->body, request->body_size, JSON_REJECT_DUPLICATES, NULL);
+        json_auto_t *body = json_loadb(request->body, request->body_size, JSON_REJECT_DUPLICATES, nullptr);
         return json_is_object(body)
                        ? dispatch_post(w, request, url, body)
                        : reply_text(request, MHD_HTTP_BAD_REQUEST, "the request body is not a JSON object");
@@ -237,12 +237,12 @@ static enum MHD_Result web_handle_current_user(struct web_context *w, struct web
 static enum MHD_Result send_metrics(const struct web_request *request, const json_t *view,
                                     const json_t *checks, const json_t *directors)
 {
-        char *body = NULL;
+        char *body = nullptr;
         size_t n = 0;
-        FILE *to = view ? open_memstream(&body, &n) : NULL;
+        FILE *to = view ? open_memstream(&body, &n) : nullptr;
 
         if (!to)
-                return reply_json(request, NULL);
+                return reply_json(request, nullptr);
         web_metrics_print(view, checks, directors, to);
         if (fclose(to) != 0) {
                 free(body);
@@ -303,11 +303,11 @@ static bool is_group_active(const struct web_context *w, const char *group)
  * invalid limit. */
 static const char *get_lag_parameter(const struct web_request *request)
 {
-        const char *value = NULL;
+        const char *value = nullptr;
 
         if (MHD_lookup_connection_value_n(request->connection, MHD_GET_ARGUMENT_KIND, "lag", 3, &value,
-                                          NULL) == MHD_NO)
-                return NULL;
+                                          nullptr) == MHD_NO)
+                return nullptr;
         return value ? value : "";
 }
 
@@ -391,10 +391,8 @@ static bool has_director(const json_t *view)
         const json_t *group, *resource;
         size_t i, k;
 
-        json_array_foreach(json_object_get(view, "groups"), i, group)
-        {
-                json_array_foreach(json_object_get(group, "resources"), k, resource)
-                {
+        json_array_foreach (json_object_get(view, "groups"), i, group) {
+                json_array_foreach (json_object_get(group, "resources"), k, resource) {
                         if (json_has_string(resource, "kind", "director"))
                                 return true;
                 }
@@ -407,13 +405,13 @@ static bool has_director(const json_t *view)
  * so far, with JSON null for a request that got no answer. */
 static enum MHD_Result handle_metrics(struct web_context *w, struct web_request *request)
 {
-        const json_t *view, *answer = NULL;
+        const json_t *view, *answer = nullptr;
 
         if (!request->partial_results) {
                 if (!fetch_cluster_status(w, request, &view))
                         return MHD_YES;
                 if (!view)
-                        return reply_json(request, NULL);
+                        return reply_json(request, nullptr);
                 request->partial_results = json_pack("{s:O}", "view", view);
         }
         if (!json_object_get(request->partial_results, "checks")) {
@@ -421,7 +419,7 @@ static enum MHD_Result handle_metrics(struct web_context *w, struct web_request 
                         return MHD_YES;
                 json_t *checks = json_object_get(answer, "checks");
                 json_object_set(request->partial_results, "checks", checks ? checks : json_null());
-                answer = NULL;
+                answer = nullptr;
         }
         view = json_object_get(request->partial_results, "view");
         if (has_director(view) &&
@@ -452,7 +450,7 @@ static enum MHD_Result handle_placement_simulation(struct web_context *w, struct
 {
         static const char *const names[] = {"group", "node"};
         json_auto_t *request = json_pack("{s:s}", "command", "foresee");
-        const json_t *answer = NULL;
+        const json_t *answer = nullptr;
 
         for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
                 const char *value =
@@ -468,7 +466,7 @@ static enum MHD_Result handle_placement_simulation(struct web_context *w, struct
 static enum MHD_Result handle_event_stream(struct web_context *w, struct web_request *request)
 {
         struct MHD_Response *r = web_stream_open(w->streams, request->connection,
-                                                 request->client.trusted ? NULL : &request->id);
+                                                 request->client.trusted ? nullptr : &request->id);
 
         return r ? queue_response(request, MHD_HTTP_OK, "text/event-stream", r)
                  : reply_text(request, MHD_HTTP_SERVICE_UNAVAILABLE,
@@ -480,7 +478,8 @@ static const struct route_entry *find_route(const char *url)
         static const struct route_entry routes[] = {
                 {"/status", STATUS_REQUEST, "view", 500, 1000},
                 {"/events", "{\"command\": \"events\", \"count\": 100}", "events", 500, 1000},
-                {"/timeline", "{\"command\": \"events\", \"count\": 100, \"all\": true}", NULL, 1000, 10000},
+                {"/timeline", "{\"command\": \"events\", \"count\": 100, \"all\": true}", nullptr, 1000,
+                 10000},
                 {"/checks", CHECKS_REQUEST, "checks", 1000, 1000},
                 {"/lvs", "{\"command\": \"lvs\"}", "lvs", 1000, 2000},
                 {"/explain", .handler = handle_explain},
@@ -492,7 +491,7 @@ static const struct route_entry *find_route(const char *url)
         for (size_t i = 0; i < ARRAY_SIZE(routes); i++)
                 if (strcmp(routes[i].path, url) == 0)
                         return &routes[i];
-        return NULL;
+        return nullptr;
 }
 
 static enum MHD_Result reply_access_denied(const struct web_context *w, const struct web_request *request)

@@ -136,8 +136,8 @@ static enum data_step_result start_server(struct data_context *d)
         }
         text_format(self, sizeof(self), "%d", d->settings.self);
         const char *program = PATH_FORMAT("%s/server.py", d->settings.programs);
-        const char *argv[] = {"/usr/bin/python3", "-IS", program, d->settings.data, self, NULL};
-        int r = data_server_start(d, (char **)argv, NULL);
+        const char *argv[] = {"/usr/bin/python3", "-IS", program, d->settings.data, self, nullptr};
+        int r = data_server_start(d, (char **)argv, nullptr);
         if (r != 0 && r != -EBUSY)
                 return data_fail_step(d, "cannot start the server: %s", strerror(-r));
         data_set_status(d, "starting the server");

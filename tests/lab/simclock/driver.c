@@ -195,7 +195,8 @@ static bool is_exiting(const struct thread *t)
 {
         char byte;
 
-        return process_vm_readv(t->id, &(struct iovec){&byte, 1}, 1, &(struct iovec){NULL, 1}, 1, 0) == -1 &&
+        return process_vm_readv(t->id, &(struct iovec){&byte, 1}, 1, &(struct iovec){nullptr, 1}, 1, 0) ==
+                       -1 &&
                errno != EFAULT;
 }
 
@@ -217,7 +218,7 @@ static enum activity read_activity(const struct thread *t)
                         return ACTIVITY_ASLEEP;
         }
         ssize_t n = pread(t->stat_fd, text, sizeof(text), 0);
-        const char *name_end = n > 2 ? memrchr(text, ')', (size_t)n - 2) : NULL;
+        const char *name_end = n > 2 ? memrchr(text, ')', (size_t)n - 2) : nullptr;
         if (!name_end)
                 return ACTIVITY_ENDED;
         if (name_end[2] == 'Z' || name_end[2] == 'X')
@@ -292,7 +293,7 @@ static bool is_quiet(void)
 static void nap(long ns)
 {
         shared->doorbell = 1;
-        syscall(SYS_futex, &shared->doorbell, FUTEX_WAIT, 1, &(struct timespec){.tv_nsec = ns}, NULL, 0);
+        syscall(SYS_futex, &shared->doorbell, FUTEX_WAIT, 1, &(struct timespec){.tv_nsec = ns}, nullptr, 0);
 }
 
 /* The kernel delays the notification that a cgroup is empty if it has just sent another. Returns whether one
@@ -305,7 +306,7 @@ static bool await_cgroup_notification(void)
         seen = exit_count + shared->cgroup_watches_begun;
         if (seen == before || shared->cgroup_watches_begun == shared->cgroup_watches_ended)
                 return false;
-        nanosleep(&(struct timespec){.tv_nsec = CGROUP_NOTIFICATION_NS}, NULL);
+        nanosleep(&(struct timespec){.tv_nsec = CGROUP_NOTIFICATION_NS}, nullptr);
         return true;
 }
 
@@ -329,7 +330,7 @@ static bool is_before(const struct simclock_slot *a, const struct simclock_slot 
 
 static struct simclock_slot *find_next_slot(void)
 {
-        struct simclock_slot *next = NULL;
+        struct simclock_slot *next = nullptr;
 
         for (struct simclock_slot *s = shared->slot; s < shared->slot + shared->slots_used; s++)
                 if (s->due && (!next || is_before(s, next)))
@@ -400,8 +401,8 @@ static void create_bpf_map(void)
         a.info.info_len = sizeof(info);
         a.info.info = (uintptr_t)&info;
         syscall(SYS_bpf, BPF_OBJ_GET_INFO_BY_FD, &a, sizeof(a));
-        void *map = mmap(NULL, sizeof(*bpf_time), PROT_READ | PROT_WRITE, MAP_SHARED, bpf_map_fd, 0);
-        bpf_time = map == MAP_FAILED ? NULL : map;
+        void *map = mmap(nullptr, sizeof(*bpf_time), PROT_READ | PROT_WRITE, MAP_SHARED, bpf_map_fd, 0);
+        bpf_time = map == MAP_FAILED ? nullptr : map;
         shared->bpf_map_id = info.id;
 }
 
@@ -415,7 +416,7 @@ int simclock_open(const char *path, int64_t wall_s, uint64_t seed, pid_t softirq
                 return errno;
         shared = fchmod(fd, 0666) == -1 || ftruncate(fd, sizeof(*shared)) == -1
                          ? MAP_FAILED
-                         : mmap(NULL, sizeof(*shared), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+                         : mmap(nullptr, sizeof(*shared), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
         int error = errno;
         close(fd);
         if (shared == MAP_FAILED)

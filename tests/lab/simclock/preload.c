@@ -60,7 +60,7 @@ struct simclock *simclock_get(void)
         snprintf(path, sizeof(path), "%.*s/" SIMCLOCK_FILE,
                  (int)(strrchr(library.dli_fname, '/') - library.dli_fname), library.dli_fname);
         int fd = open(path, O_RDWR | O_CLOEXEC);
-        void *map = mmap(NULL, sizeof(*shared), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+        void *map = mmap(nullptr, sizeof(*shared), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
         if (map == MAP_FAILED)
                 fail(path);
         close(fd);
@@ -167,7 +167,7 @@ EXPORT time_t time(time_t *ret)
 /* Returns the entry of the descriptor, or else a free one. */
 static struct timer *find_timer(int fd)
 {
-        struct timer *unused = NULL;
+        struct timer *unused = nullptr;
         pid_t self = getpid();
 
         for (struct timer *t = timers; t < timers + TIMERS_MAX; t++) {
@@ -186,7 +186,7 @@ static void fire_timer(struct timer *t)
 {
         static const struct itimerspec past = {.it_value.tv_nsec = 1};
         struct pollfd timer = {.fd = t->fd, .events = POLLIN};
-        bool is_open = REAL(timerfd_settime)(t->fd, TFD_TIMER_ABSTIME, &past, NULL) == 0;
+        bool is_open = REAL(timerfd_settime)(t->fd, TFD_TIMER_ABSTIME, &past, nullptr) == 0;
 
         for (int i = 0; is_open && i < 1000000 && REAL(poll)(&timer, 1, 0) == 0; i++)
                 ;
@@ -258,7 +258,7 @@ static uint64_t own_key(void)
 static struct simclock_slot *begin_sleep(int64_t due)
 {
         struct simclock *c = simclock_get();
-        struct simclock_slot *slot = NULL;
+        struct simclock_slot *slot = nullptr;
 
         is_woken = false;
         for (uint32_t i = 0; due != SIMCLOCK_NEVER && !slot; i++) {
@@ -274,13 +274,13 @@ static struct simclock_slot *begin_sleep(int64_t due)
                         ;
                 /* Programs reset all signals, for example after fork(). */
                 sigaction(SIMCLOCK_WAKE, &(struct sigaction){.sa_handler = on_wake, .sa_flags = SA_RESTART},
-                          NULL);
+                          nullptr);
                 c->slot[i].rank = simclock_program_digest();
                 c->slot[i].due = due;
                 slot = &c->slot[i];
         }
         if (atomic_exchange(&c->doorbell, 0))
-                REAL(syscall)(SYS_futex, &c->doorbell, FUTEX_WAKE, 1, NULL, NULL, 0);
+                REAL(syscall)(SYS_futex, &c->doorbell, FUTEX_WAKE, 1, nullptr, nullptr, 0);
         return slot;
 }
 
@@ -313,7 +313,7 @@ struct wait {
 
 static int call_kernel(const struct wait *w, bool blocks, const sigset_t *mask)
 {
-        const struct timespec *timeout = blocks ? NULL : &(struct timespec){0};
+        const struct timespec *timeout = blocks ? nullptr : &(struct timespec){0};
 
         if (w->kind == WAIT_EPOLL)
                 return REAL(epoll_pwait)(w->epoll, w->items, w->count, blocks ? -1 : 0, mask);
@@ -348,14 +348,14 @@ static int wait_until(const struct wait *w, int64_t end)
         do {
                 int64_t timer = run_timers();
                 bool blocks = end > now();
-                struct simclock_slot *slot = blocks ? begin_sleep(timer < end ? timer : end) : NULL;
+                struct simclock_slot *slot = blocks ? begin_sleep(timer < end ? timer : end) : nullptr;
 
                 is_woken = false;
                 r = call_kernel(w, blocks, &during);
                 error = errno;
                 end_sleep(slot);
         } while (r == -1 && error == EINTR && is_woken);
-        pthread_sigmask(SIG_SETMASK, &before, NULL);
+        pthread_sigmask(SIG_SETMASK, &before, nullptr);
         errno = error;
         return r;
 }
@@ -377,12 +377,12 @@ static int poll_until(struct pollfd *fds, nfds_t count, int64_t end, const sigse
 
 int simclock_poll(int fd, short events, int64_t timeout_ns)
 {
-        return poll_until(&(struct pollfd){.fd = fd, .events = events}, 1, add(now(), timeout_ns), NULL);
+        return poll_until(&(struct pollfd){.fd = fd, .events = events}, 1, add(now(), timeout_ns), nullptr);
 }
 
 EXPORT int poll(struct pollfd *fds, nfds_t count, int ms)
 {
-        return poll_until(fds, count, after_ms(ms), NULL);
+        return poll_until(fds, count, after_ms(ms), nullptr);
 }
 
 EXPORT int ppoll(struct pollfd *fds, nfds_t count, const struct timespec *timeout, const sigset_t *mask)
@@ -410,7 +410,7 @@ static int64_t time_left(int64_t end)
 
 EXPORT int select(int count, fd_set *in, fd_set *out, fd_set *except, struct timeval *timeout)
 {
-        int64_t end = after(timeout ? &(struct timespec){timeout->tv_sec, timeout->tv_usec * 1000} : NULL);
+        int64_t end = after(timeout ? &(struct timespec){timeout->tv_sec, timeout->tv_usec * 1000} : nullptr);
         int r = wait_until(&(struct wait){WAIT_SELECT, count, .set = {in, out, except}}, end);
 
         if (timeout)
@@ -420,7 +420,7 @@ EXPORT int select(int count, fd_set *in, fd_set *out, fd_set *except, struct tim
 
 static int sleep_until(int64_t end, struct timespec *ret_left)
 {
-        int r = poll_until(NULL, 0, end, NULL);
+        int r = poll_until(nullptr, 0, end, nullptr);
 
         if (r == -1 && ret_left)
                 *ret_left = to_timespec(time_left(end));
@@ -436,12 +436,12 @@ EXPORT int clock_nanosleep(clockid_t id, int flags, const struct timespec *t, st
 {
         int64_t end = counts_processor_time(id) ? SIMCLOCK_NEVER : flags & TIMER_ABSTIME ? at(t) : after(t);
 
-        return sleep_until(end, flags & TIMER_ABSTIME ? NULL : ret_left) == -1 ? errno : 0;
+        return sleep_until(end, flags & TIMER_ABSTIME ? nullptr : ret_left) == -1 ? errno : 0;
 }
 
 EXPORT int usleep(useconds_t us)
 {
-        return sleep_until(now() + us * 1000LL, NULL);
+        return sleep_until(now() + us * 1000LL, nullptr);
 }
 
 EXPORT unsigned sleep(unsigned seconds)
@@ -464,7 +464,7 @@ EXPORT unsigned sleep(unsigned seconds)
                 struct simclock_slot *slot = begin_sleep(blocks ? at(deadline) : SIMCLOCK_NEVER);            \
                 int result = call;                                                                           \
                 end_sleep(slot);                                                                             \
-                pthread_sigmask(SIG_SETMASK, &before, NULL);                                                 \
+                pthread_sigmask(SIG_SETMASK, &before, nullptr);                                              \
                 result;                                                                                      \
         })
 

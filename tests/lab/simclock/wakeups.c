@@ -35,7 +35,7 @@ static long find_tracepoint(void)
         int context = (int)syscall(SYS_fsopen, "tracefs", FSOPEN_CLOEXEC);
         char text[32] = "";
 
-        syscall(SYS_fsconfig, context, FSCONFIG_CMD_CREATE, NULL, NULL, 0);
+        syscall(SYS_fsconfig, context, FSCONFIG_CMD_CREATE, nullptr, nullptr, 0);
         int root = (int)syscall(SYS_fsmount, context, FSMOUNT_CLOEXEC, MOUNT_ATTR_RDONLY);
         int file = openat(root, "events/sched/sched_wakeup/id", O_RDONLY | O_CLOEXEC);
         long id = read(file, text, sizeof(text) - 1) > 0 ? atol(text) : -1;
@@ -57,8 +57,8 @@ static bool add_ring(long tracepoint, int processor, const char *filter)
         void *page = MAP_FAILED;
 
         if (fd != -1 && ioctl(fd, PERF_EVENT_IOC_SET_FILTER, filter) == 0)
-                page = mmap(NULL, (size_t)getpagesize() + RING_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, fd,
-                            0);
+                page = mmap(nullptr, (size_t)getpagesize() + RING_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED,
+                            fd, 0);
         if (page == MAP_FAILED) {
                 close(fd);
                 return false;
@@ -118,7 +118,7 @@ static void note_self(pid_t id)
 static bool records_own_wakeup(void)
 {
         has_seen_self = false;
-        nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
+        nanosleep(&(struct timespec){.tv_nsec = 1000000}, nullptr);
         wakeups_read(note_self);
         return has_seen_self;
 }

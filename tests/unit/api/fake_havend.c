@@ -91,12 +91,12 @@ static void take_order(void *user, const struct request *c, struct api_reply *re
                  c->accept_loss ? "accept-loss" : names[c->type], c->group, c->node,
                  (long long)c->duration.us / 1000000, c->on, c->text);
         (void)journal_append(journal,
-                       &(struct journal_entry){.wall_us = 1700000000000000,
-                                               .kind = "order",
-                                               .code = "command-received",
-                                               .subject = c->group,
-                                               .text = text},
-                       &e);
+                             &(struct journal_entry){.wall_us = 1700000000000000,
+                                                     .kind = "order",
+                                                     .code = "command-received",
+                                                     .subject = c->group,
+                                                     .text = text},
+                             &e);
         api_broadcast_event(api, &e);
         api_reply_send(reply, 0, text);
 }
@@ -125,7 +125,7 @@ static void on_input(uv_stream_t *input, ssize_t n, const uv_buf_t *buffer)
         if (n >= 0)
                 return;
         api_free(api);
-        uv_close((uv_handle_t *)input, NULL);
+        uv_close((uv_handle_t *)input, nullptr);
 }
 
 int main(int argc, char **argv)
@@ -142,7 +142,8 @@ int main(int argc, char **argv)
                 hooks.checks = give_checks;
                 hooks.lvs = give_lvs;
         }
-        if (journal_open(argv[2], &journal) != 0 || api_new(loop, argv[1], &hooks, NULL, journal, &api) != 0)
+        if (journal_open(argv[2], &journal) != 0 ||
+            api_new(loop, argv[1], &hooks, nullptr, journal, &api) != 0)
                 return 1;
         uv_pipe_init(loop, &input, 0);
         uv_pipe_open(&input, 0);

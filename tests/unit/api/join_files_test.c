@@ -84,7 +84,7 @@ static void offer(const char *name, const char *members)
         json_object_set_new(
                 offered, IN(name),
                 json_loads(PATH_FORMAT("{\"user\":%u,\"group\":%u,%s}", getuid(), getgid(), members), 0,
-                           NULL));
+                           nullptr));
 }
 
 static void offer_directory(const char *name)
@@ -184,7 +184,7 @@ static void test_path_outside_the_roots_is_refused(void **state)
                 if (text_starts_with(names[i], "app/data"))
                         offer_directory("app/data");
                 offer_file(names[i]);
-                assert_false(fetch(NULL));
+                assert_false(fetch(nullptr));
                 assert_int_equal(access(IN(names[i]), F_OK), -1);
         }
 }
@@ -196,7 +196,7 @@ static void test_link_in_place_of_a_directory_is_not_followed(void **state)
         offer_directory("app");
         offer_directory("app/link");
         offer_file("app/link/file");
-        assert_true(fetch(NULL));
+        assert_true(fetch(nullptr));
         assert_int_equal(access(IN("file"), F_OK), -1);
         assert_non_null(json_object_get(kept, IN("app/link")));
 }
@@ -265,7 +265,7 @@ static void test_acls_are_translated_by_name(void **state)
         static const char *const refused[] = {"user:no-such-user", "group:no-such-group", "uid:0"};
         const struct passwd *nobody = getpwnam("nobody");
 
-        if (!nobody || (getxattr(directory, ACCESS_ACL, NULL, 0) == -1 && errno == ENOTSUP))
+        if (!nobody || (getxattr(directory, ACCESS_ACL, nullptr, 0) == -1 && errno == ENOTSUP))
                 skip();
         uid_t uid = nobody->pw_uid;
         offer_directory("app");
@@ -275,7 +275,7 @@ static void test_acls_are_translated_by_name(void **state)
         json_object_set_new(app, "default_acl", acl_for("user:nobody"));
         for (size_t i = 0; i < ARRAY_SIZE(refused); i++) {
                 json_object_set_new(key, "acl", acl_for(refused[i]));
-                assert_false(fetch(NULL));
+                assert_false(fetch(nullptr));
                 assert_non_null(strstr(failure, refused[i]));
                 assert_int_equal(access(IN("app"), F_OK), -1);
         }
@@ -291,7 +291,7 @@ static void test_acls_are_translated_by_name(void **state)
         /* A file without a list does not inherit one. */
         offer_file("app/plain");
         assert_true(fetch("newnew"));
-        assert_int_equal(getxattr(IN("app/plain"), ACCESS_ACL, NULL, 0), -1);
+        assert_int_equal(getxattr(IN("app/plain"), ACCESS_ACL, nullptr, 0), -1);
 }
 
 static json_t *digest_of_app(void)
@@ -311,7 +311,7 @@ static void ask_inviter(const char *request, json_t **sent)
 
 static void test_sent_tree_has_the_same_digest(void **state)
 {
-        json_auto_t *sent = NULL;
+        json_auto_t *sent = nullptr;
 
         assert_int_equal(mkdir(IN("app"), 0710), 0);
         assert_int_equal(mkdir(IN("app/data"), 0755) | symlink("gone", IN("app/link")) |
@@ -333,7 +333,7 @@ static void test_sent_tree_has_the_same_digest(void **state)
 
 static void test_inviter_sends_only_its_roots(void **state)
 {
-        json_auto_t *sent = NULL;
+        json_auto_t *sent = nullptr;
 
         ask_inviter(PATH_FORMAT("{\"root\":\"%s\"}", directory), &sent);
         assert_false(join_fetch_files(sockets[0], roots, replicated, kept));
@@ -367,5 +367,5 @@ int main(void)
                 TEST(test_inviter_sends_only_its_roots),
         };
 
-        return sodium_init() == -1 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
+        return sodium_init() == -1 ? 1 : cmocka_run_group_tests(tests, nullptr, nullptr);
 }

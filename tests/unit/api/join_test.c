@@ -253,13 +253,13 @@ static void print_mistake(void *user, const char *file, int line, const char *te
 static void edits_to(const char *before, const char *after)
 {
         char *address[] = {"10.0.0.2"};
-        struct config *c = config_parse(before, "haven.conf", print_mistake, NULL);
+        struct config *c = config_parse(before, "haven.conf", print_mistake, nullptr);
 
         assert_non_null(c);
         char *text = join_add_node_to_config(c, before, "web2", address, 1);
         config_free(c);
         assert_string_equal(text, after);
-        c = config_parse(text, "haven.conf", print_mistake, NULL);
+        c = config_parse(text, "haven.conf", print_mistake, nullptr);
         assert_non_null(c);
         for (size_t i = 0; i < c->group_count; i++)
                 assert_int_equal(c->group[i].node_count, c->node_count);
@@ -310,7 +310,7 @@ static void holds(const char *name, const char *text)
         FILE *f = fopen(in(name), "r");
 
         assert_non_null(f);
-        assert_int_equal(fgets(line, sizeof(line), f) != NULL, text[0] != '\0');
+        assert_int_equal(fgets(line, sizeof(line), f) != nullptr, text[0] != '\0');
         fclose(f);
         assert_string_equal(line, text);
 }
@@ -370,5 +370,5 @@ int main(void)
                 cmocka_unit_test(files_are_installed_and_rolled_back),
         };
 
-        return sodium_init() == -1 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
+        return sodium_init() == -1 ? 1 : cmocka_run_group_tests(tests, nullptr, nullptr);
 }

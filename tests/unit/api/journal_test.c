@@ -40,7 +40,7 @@ static void read_events(struct journal *j, uint64_t after, int count)
 {
         memset(&seen, 0, sizeof(seen));
         seen.ordered = true;
-        journal_read(j, after, count, on_event, NULL);
+        journal_read(j, after, count, on_event, nullptr);
         assert_true(seen.ordered);
 }
 
@@ -346,5 +346,5 @@ int main(void)
                 TEST(invalid_bytes_are_sanitized),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -177,5 +177,5 @@ int main(void)
                 cmocka_unit_test(invalid_utf8_is_refused),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -28,11 +28,11 @@ static void add_groups(struct config *c)
 
 static void add_mirror(struct config *c, bool receivers)
 {
-        static char *names[] = {"web3", NULL};
+        static char *names[] = {"web3", nullptr};
         static struct config_resource mirror = {.kind = RESOURCE_MIRROR, .mirror.port = 6694};
         static struct config_group group = {.node_count = 1, .resource_count = 1, .resource = &mirror};
 
-        mirror.mirror.receivers = receivers ? names : NULL;
+        mirror.mirror.receivers = receivers ? names : nullptr;
         c->group = &group;
         c->group_count = 1;
 }

@@ -84,7 +84,7 @@ static int begin(void **state)
         uv_loop_init(&loop);
         if (journal_open(log_path, &journal) != 0)
                 return -1;
-        return api_new(&loop, path, &hooks, NULL, journal, &api);
+        return api_new(&loop, path, &hooks, nullptr, journal, &api);
 }
 
 static int end(void **state)
@@ -143,7 +143,7 @@ static const char *hear(int fd)
                 assert_true(n < sizeof(line) - 1);
         }
         fail_msg("no answer came");
-        return NULL;
+        return nullptr;
 }
 
 static void hears(int fd, const char *part)
@@ -394,7 +394,7 @@ static void clients_are_limited_to_32(void **state)
                 if (send(fds[i], "{\"command\":\"status\"}\n", 21, MSG_NOSIGNAL) == -1)
                         assert_int_equal(errno, EPIPE);
                 const char *line = hear(fds[i]);
-                served += strstr(line, "\"ok\":true") != NULL;
+                served += strstr(line, "\"ok\":true") != nullptr;
                 assert_true(strstr(line, "\"ok\":true") || strstr(line, "\"code\":\"busy\""));
         }
         assert_int_equal(served, API_CLIENTS_MAX);
@@ -411,21 +411,21 @@ static void subscriber_gets_past_and_new_events(void **state)
         struct view_event e;
 
         (void)journal_append(journal,
-                       &(struct journal_entry){.wall_us = 1,
-                                               .kind = "node-up",
-                                               .code = "node-online",
-                                               .subject = "beta",
-                                               .text = "before"},
-                       &e);
+                             &(struct journal_entry){.wall_us = 1,
+                                                     .kind = "node-up",
+                                                     .code = "node-online",
+                                                     .subject = "beta",
+                                                     .text = "before"},
+                             &e);
         say(fd, "{\"command\":\"events\",\"follow\":true}\n");
         hears(fd, "before");
         (void)journal_append(journal,
-                       &(struct journal_entry){.wall_us = 2,
-                                               .kind = "node-down",
-                                               .code = "node-unreachable",
-                                               .subject = "beta",
-                                               .text = "after"},
-                       &e);
+                             &(struct journal_entry){.wall_us = 2,
+                                                     .kind = "node-down",
+                                                     .code = "node-unreachable",
+                                                     .subject = "beta",
+                                                     .text = "after"},
+                             &e);
         api_broadcast_event(api, &e);
         hears(fd, "{\"event\":{\"number\":2,\"wall_us\":2,\"kind\":\"node-down\","
                   "\"code\":\"node-unreachable\",\"subject\":\"beta\","
@@ -496,9 +496,9 @@ static void the_socket_is_for_root_and_its_group(void **state)
 
 static void only_a_stale_socket_is_replaced(void **state)
 {
-        struct api *second = NULL;
+        struct api *second = nullptr;
 
-        assert_int_equal(api_new(&loop, path, &hooks, NULL, NULL, &second), -EADDRINUSE);
+        assert_int_equal(api_new(&loop, path, &hooks, nullptr, nullptr, &second), -EADDRINUSE);
         turn();
         all_is_well();
         api_free(api);
@@ -510,7 +510,7 @@ static void only_a_stale_socket_is_replaced(void **state)
         strcpy(address.sun_path, path);
         assert_int_equal(bind(dead, (struct sockaddr *)&address, sizeof(address)), 0);
         close(dead);
-        assert_int_equal(api_new(&loop, path, &hooks, NULL, journal, &api), 0);
+        assert_int_equal(api_new(&loop, path, &hooks, nullptr, journal, &api), 0);
         all_is_well();
 }
 
@@ -538,5 +538,5 @@ int main(void)
                 TEST(only_a_stale_socket_is_replaced),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

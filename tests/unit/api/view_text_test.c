@@ -118,7 +118,7 @@ static void a_view_survives_json(void **state)
                 json_t *json = view_to_json(&view);
                 char *text = json_dumps(json, 0);
                 json_decref(json);
-                json = json_loads(text, 0, NULL);
+                json = json_loads(text, 0, nullptr);
                 assert_non_null(json);
                 assert_int_equal(view_from_json(json, &copy), 0);
                 json_t *again = view_to_json(&copy);
@@ -140,7 +140,7 @@ static void json_has_the_documented_members(void **state)
                                      "{s:s, s:{s:b, s:s, s:s}, s:[o,{s:s,s:s,s:[{s:s,s:s}]}], "
                                      "s:[{s:s,s:s,s:s,s:s,s:[{s:s,s:s,s:s}]}]}",
                                      "leader", &leader, "quorum", "held", &held, "arbiter", &name, "strength",
-                                     &state_name, "nodes", &(json_t *){NULL}, "name", &node, "state",
+                                     &state_name, "nodes", &(json_t *){nullptr}, "name", &node, "state",
                                      &state_name, "links", "name", &link, "state", &state_name, "groups",
                                      "name", &name, "state", &state_name, "node", &node, "epoch", &epoch,
                                      "resources", "name", &name, "kind", &kind, "state", &state_name),
@@ -167,11 +167,11 @@ static void invalid_view_is_refused(void **state)
         const char *const bad[] = {"{}", "[]", "{\"quorum\": 1, \"nodes\": []}", "{\"quorum\": {}}"};
 
         for (size_t i = 0; i < 4; i++) {
-                json_t *json = json_loads(bad[i], 0, NULL);
+                json_t *json = json_loads(bad[i], 0, nullptr);
                 assert_int_not_equal(view_from_json(json, &copy), 0);
                 json_decref(json);
         }
-        assert_int_not_equal(view_from_json(NULL, &copy), 0);
+        assert_int_not_equal(view_from_json(nullptr, &copy), 0);
 }
 
 static void views_of_other_releases_are_decoded(void **state)
@@ -179,7 +179,7 @@ static void views_of_other_releases_are_decoded(void **state)
         json_t *json =
                 json_loads("{\"quorum\": {\"held\": true}, \"nodes\": [{\"name\": 5, \"news\": 1}, 7], "
                            "\"groups\": \"none\", \"refused\": [{}]}",
-                           0, NULL);
+                           0, nullptr);
         assert_int_equal(view_from_json(json, &copy), 0);
         assert_int_equal(copy.node_count, 2);
         assert_string_equal(copy.node[0].name, "");
@@ -286,5 +286,5 @@ int main(void)
         };
 
         setenv("TZ", "UTC", 1);
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -25,5 +25,5 @@ int main(void)
                 cmocka_unit_test(keeps_the_newline),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

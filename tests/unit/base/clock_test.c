@@ -20,11 +20,11 @@ static void units_agree(void **state)
 
 static void reads_the_given_clock(void **state)
 {
-        time_t before = time(NULL);
+        time_t before = time(nullptr);
         int64_t seconds = clock_now_ms(CLOCK_REALTIME) / 1000;
 
         /* time() may lag behind CLOCK_REALTIME by a tick. */
-        assert_true(before <= seconds && seconds <= time(NULL) + 1);
+        assert_true(before <= seconds && seconds <= time(nullptr) + 1);
 }
 
 int main(void)
@@ -34,5 +34,5 @@ int main(void)
                 cmocka_unit_test(reads_the_given_clock),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

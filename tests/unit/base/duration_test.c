@@ -51,5 +51,5 @@ int main(void)
                 cmocka_unit_test(durations_use_at_most_two_units_and_round_down),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -82,5 +82,5 @@ int main(void)
                 cmocka_unit_test(watch_is_freed_by_its_callback),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

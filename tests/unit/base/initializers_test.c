@@ -46,5 +46,5 @@ int main(void)
                 cmocka_unit_test(test_a_union_is_cleared_beyond_its_first_member),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -60,11 +60,11 @@ static void continues_after_signals_and_partial_reads(void **state)
         char text[7] = "";
 
         assert_int_equal(open_pair(), 0);
-        sigaction(SIGALRM, &action, NULL);
-        setitimer(ITIMER_REAL, &often, NULL);
+        sigaction(SIGALRM, &action, nullptr);
+        setitimer(ITIMER_REAL, &often, nullptr);
         assert_int_equal(io_recv_all(pair[0], text, 3), 0);
         assert_int_equal(io_read_up_to(pair[0], text + 3, 3), 3);
-        setitimer(ITIMER_REAL, &never, NULL);
+        setitimer(ITIMER_REAL, &never, nullptr);
         assert_string_equal(text, "abcdef");
         close_pair();
 }
@@ -106,5 +106,5 @@ int main(void)
                 cmocka_unit_test(reports_a_closed_connection),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

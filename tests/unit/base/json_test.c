@@ -21,7 +21,7 @@ static void reads_members(void **state)
         assert_int_equal(json_get_enum(o, "s", names, 2), 1);
         assert_int_equal(json_get_enum(o, "s", names, 1), -1);
         assert_true(json_has_string(o, "s", "up"));
-        assert_false(json_has_string(o, "s", NULL));
+        assert_false(json_has_string(o, "s", nullptr));
         assert_false(json_copy_string(o, "s", text, 2));
         assert_true(json_copy_string(o, "s", text, 3));
         assert_string_equal(text, "up");
@@ -30,7 +30,7 @@ static void reads_members(void **state)
 
 static void treats_other_types_as_missing(void **state)
 {
-        json_t *objects[] = {NULL, json_array(), json_object(), json_pack("{s:f}", "k", 1.0)};
+        json_t *objects[] = {nullptr, json_array(), json_object(), json_pack("{s:f}", "k", 1.0)};
         char text[] = "old";
 
         for (size_t i = 0; i < sizeof(objects) / sizeof(objects[0]); i++) {
@@ -55,7 +55,7 @@ static void encodes_only_if_it_fits(void **state)
         assert_int_equal(json_encode_and_release(json_pack("[i, i]", 1, 2), text, 5), 5);
         assert_memory_equal(text, "[1,2]", 5);
         assert_int_equal(json_encode_and_release(json_pack("[i, i]", 1, 2), text, 4), 0);
-        assert_int_equal(json_encode_and_release(NULL, text, 5), 0);
+        assert_int_equal(json_encode_and_release(nullptr, text, 5), 0);
 }
 
 int main(void)
@@ -66,5 +66,5 @@ int main(void)
                 cmocka_unit_test(encodes_only_if_it_fits),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -47,7 +47,7 @@ static pid_t start_child(const char *name)
 static void end_child(pid_t child)
 {
         assert_int_equal(kill(child, SIGKILL), 0);
-        assert_int_equal(waitpid(child, NULL, 0), child);
+        assert_int_equal(waitpid(child, nullptr, 0), child);
 }
 
 static void list_includes_this_process(void **state)
@@ -90,11 +90,11 @@ static void vanished_process_has_no_facts(void **state)
 
         kill(child, SIGKILL);
         wait_for_state(child, WEXITED);
-        assert_int_equal(proc_read_state(child, NULL), 'Z');
+        assert_int_equal(proc_read_state(child, nullptr), 'Z');
         auto_free char **arguments = proc_read_arguments(child);
         assert_null(arguments[0]);
         end_child(child);
-        assert_int_equal(proc_read_state(child, NULL), 0);
+        assert_int_equal(proc_read_state(child, nullptr), 0);
         assert_int_equal(proc_read_start_time(child), 0);
         assert_false(proc_read_user(child, &(uid_t){0}));
         assert_false(proc_read_program(child, path));
@@ -132,7 +132,7 @@ static void arguments_keep_their_boundaries(void **state)
 
         if (child == 0) {
                 memset(large, 'x', sizeof(large) - 1);
-                _exit(execl("/bin/sh", "sh", "-c", "kill -STOP $$; :", "", "a b", large, NULL));
+                _exit(execl("/bin/sh", "sh", "-c", "kill -STOP $$; :", "", "a b", large, nullptr));
         }
         wait_for_state(child, WSTOPPED);
         auto_free char **arguments = proc_read_arguments(child);
@@ -159,7 +159,7 @@ static void open_and_mapped_files_are_listed(void **state)
         char path[] = "/tmp/haven proc-XXXXXX";
         auto_close int fd = mkostemp(path, O_APPEND), reader = open(path, O_RDONLY);
         auto_close int endpoint = socket(AF_UNIX, SOCK_STREAM, 0);
-        void *mapped = mmap(NULL, 1, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+        void *mapped = mmap(nullptr, 1, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
         auto_closedir DIR *files = proc_open_files(PROC_SELF),
                           *descriptors = proc_open_descriptors(PROC_SELF);
         auto_fclose FILE *mappings = proc_open_mappings(PROC_SELF);
@@ -219,5 +219,5 @@ int main(void)
                 cmocka_unit_test(reader_uses_a_directory_without_writing),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

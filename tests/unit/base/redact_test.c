@@ -34,5 +34,5 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {cmocka_unit_test(secrets_are_replaced)};
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -48,5 +48,5 @@ int main(void)
                 cmocka_unit_test(cgroup_is_empty_only_if_the_kernel_reports_it),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -67,7 +67,7 @@ static void missing_file_is_reported_and_not_created(void **state)
 static void whole_file_is_read_up_to_the_limit(void **state)
 {
         static char content[2 * BUFSIZ + 1];
-        auto_free char *text = NULL;
+        auto_free char *text = nullptr;
 
         memset(content, 'x', sizeof(content) - 1);
         assert_int_equal(file_write_text("long", content, 0600), 0);
@@ -87,7 +87,7 @@ static void directories_are_created_and_listed(void **state)
         auto_closedir DIR *listed = opendir("a/b");
         assert_string_equal(directory_next(listed)->d_name, "c");
         assert_null(directory_next(listed));
-        assert_null(directory_next(NULL));
+        assert_null(directory_next(nullptr));
         directory_remove_tree("a");
         assert_int_equal(access("a", F_OK), -1);
 }
@@ -152,7 +152,7 @@ static void spawned_program_gets_descriptors_and_environment(void **state)
 {
         auto_close int output = open("output", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
         const struct child_spawn spawn = {
-                .argv = (char *[]){"/bin/sh", "-c", "cat; echo $WORD; echo b >&2; exit 3", NULL},
+                .argv = (char *[]){"/bin/sh", "-c", "cat; echo $WORD; echo b >&2; exit 3", nullptr},
                 .input = CHILD_DEV_NULL,
                 .output = output,
                 .errors = output,
@@ -167,10 +167,10 @@ static void spawned_program_gets_descriptors_and_environment(void **state)
 
 static void failed_spawn_leaves_no_process(void **state)
 {
-        const struct child_spawn spawn = {.argv = (char *[]){"missing", NULL}};
+        const struct child_spawn spawn = {.argv = (char *[]){"missing", nullptr}};
 
         assert_int_equal(child_wait(child_spawn(&spawn)), -ENOENT);
-        assert_int_equal(waitpid(-1, NULL, WNOHANG), -1);
+        assert_int_equal(waitpid(-1, nullptr, WNOHANG), -1);
 }
 
 static int get_length(const void *user)
@@ -190,7 +190,7 @@ static void forked_function_sets_the_exit_status(void **state)
         pid_t pid;
 
         assert_int_equal(child_wait(child_fork(get_length, "abc")), W_EXITCODE(3, 0));
-        int fd = child_fork_with_socket(count_received_bytes, NULL, SOCK_STREAM, &pid);
+        int fd = child_fork_with_socket(count_received_bytes, nullptr, SOCK_STREAM, &pid);
         assert_int_equal(io_send_all(fd, "ab", 2), 0);
         close(fd);
         assert_int_equal(child_wait(pid), W_EXITCODE(2, 0));

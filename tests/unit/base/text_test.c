@@ -43,7 +43,7 @@ static void untrusted_text_is_sanitized(void **state)
 {
         (void)state;
         for (size_t i = 0; i < ARRAY_SIZE(cleaned); i++) {
-                char text[256], *printed = NULL;
+                char text[256], *printed = nullptr;
                 size_t size;
 
                 snprintf(text, sizeof(text), "%s", cleaned[i].from);
@@ -93,18 +93,18 @@ static void secret_is_the_first_line_of_its_file(void **state)
                 const char *file, *secret, *wrong;
                 size_t n; /* 0: the text's */
         } cases[] = {
-                {"secret", "secret", NULL, 0},
-                {"secret\n", "secret", NULL, 0},
-                {"secret\r\nand more\r\n", "secret", NULL, 0},
-                {"\xef\xbb\xbfsecret\r\n", "secret", NULL, 0},
-                {" blanks belong to it ", " blanks belong to it ", NULL, 0},
-                {"", NULL, "is empty or begins with an empty line; write the secret on the first line", 0},
-                {"\xef\xbb\xbf\n", NULL,
+                {"secret", "secret", nullptr, 0},
+                {"secret\n", "secret", nullptr, 0},
+                {"secret\r\nand more\r\n", "secret", nullptr, 0},
+                {"\xef\xbb\xbfsecret\r\n", "secret", nullptr, 0},
+                {" blanks belong to it ", " blanks belong to it ", nullptr, 0},
+                {"", nullptr, "is empty or begins with an empty line; write the secret on the first line", 0},
+                {"\xef\xbb\xbf\n", nullptr,
                  "is empty or begins with an empty line; write the secret on the first line", 0},
-                {"\xff\xfes\0e\0", NULL, "is encoded in UTF-16; save it as UTF-8", 6},
-                {"s\0e\0", NULL,
+                {"\xff\xfes\0e\0", nullptr, "is encoded in UTF-16; save it as UTF-8", 6},
+                {"s\0e\0", nullptr,
                  "contains a NUL byte and is not a text file; write the secret as text on the first line", 4},
-                {"0123456789012345678901234567890", NULL,
+                {"0123456789012345678901234567890", nullptr,
                  "has a first line that is too long for a secret; check that this is the right file", 0},
         };
 
@@ -131,5 +131,5 @@ int main(void)
                 cmocka_unit_test(secret_is_the_first_line_of_its_file),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -46,11 +46,11 @@ static void prefix_and_suffix_must_match_completely(void **state)
 
 static void list_search_matches_whole_entries(void **state)
 {
-        const char *names[] = {"a", NULL, "bc"};
+        const char *names[] = {"a", nullptr, "bc"};
 
         assert_int_equal(text_index("bc", names, 3), 2);
         assert_int_equal(text_index("b", names, 3), -1);
-        assert_false(text_is_listed("a", NULL));
+        assert_false(text_is_listed("a", nullptr));
         assert_true(TEXT_IS_ONE_OF("b", "a", "b"));
         assert_false(TEXT_IS_ONE_OF("B", "a", "b"));
         assert_true(TEXT_IS_ONE_OF_NOCASE("B", "a", "b"));
@@ -78,7 +78,7 @@ static void truncated_path_names_no_file(void **state)
 
 static void array_keeps_its_elements_while_growing(void **state)
 {
-        int *reserved = NULL, *appended = NULL;
+        int *reserved = nullptr, *appended = nullptr;
         size_t capacity = 0, count = 0;
 
         for (int i = 0; i < 100; i++) {
@@ -105,5 +105,5 @@ int main(void)
                 cmocka_unit_test(array_keeps_its_elements_while_growing),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -178,5 +178,5 @@ int main(void)
                 cmocka_unit_test(failed_fencing_is_tried_three_times),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -600,7 +600,7 @@ static void a_command_result_of_a_later_release_has_a_text(void **state)
 {
         for (int result = INT8_MIN; result <= INT8_MAX; result++) {
                 const char *text = cluster_command_error_text((enum command_error)result);
-                assert_int_equal(strstr(text, "this release does not know") != NULL,
+                assert_int_equal(strstr(text, "this release does not know") != nullptr,
                                  result < COMMAND_OK || result > COMMAND_ERR_OUTAGE);
         }
 }
@@ -655,5 +655,5 @@ int main(void)
                 cmocka_unit_test(failed_everywhere_group_stops_despite_its_dependent),
         };
 
-        return cmocka_run_group_tests_name("brain", tests, NULL, NULL);
+        return cmocka_run_group_tests_name("brain", tests, nullptr, nullptr);
 }

@@ -317,5 +317,5 @@ int main(void)
                 cmocka_unit_test(owner_does_not_request_the_set_of_former_data),
         };
 
-        return cmocka_run_group_tests_name("copies", tests, NULL, NULL);
+        return cmocka_run_group_tests_name("copies", tests, nullptr, nullptr);
 }

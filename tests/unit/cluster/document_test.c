@@ -101,7 +101,7 @@ static size_t document_of_tomorrow(uint8_t *bytes)
 
         sample_document(&d);
         size_t n = (size_t)document_encode(&d, bytes, DOCUMENT_BYTES_MAX);
-        n = insert(bytes, n, n, of_document, sizeof(of_document), NULL, 0);
+        n = insert(bytes, n, n, of_document, sizeof(of_document), nullptr, 0);
         n = insert(bytes, n, 75, of_group, sizeof(of_group), (size_t[]){50, 52}, 2);
         return insert(bytes, n, 28, of_node, sizeof(of_node), (size_t[]){16, 18}, 2);
 }
@@ -476,5 +476,5 @@ int main(void)
                 cmocka_unit_test(a_full_document_takes_no_more_groups),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -244,5 +244,5 @@ int main(void)
                                        set_up),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -145,5 +145,5 @@ int main(void)
                 cmocka_unit_test(timeout_stays_within_its_bounds),
         };
 
-        return cmocka_run_group_tests_name("pace", tests, NULL, NULL);
+        return cmocka_run_group_tests_name("pace", tests, nullptr, nullptr);
 }

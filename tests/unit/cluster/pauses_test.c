@@ -89,5 +89,5 @@ int main(void)
                 cmocka_unit_test(the_pause_warning_decays),
         };
 
-        return cmocka_run_group_tests_name("pauses", tests, NULL, NULL);
+        return cmocka_run_group_tests_name("pauses", tests, nullptr, nullptr);
 }

@@ -22,14 +22,11 @@ struct row {
         bool disabled, unknown;
 };
 
-#define FIT    ELIGIBILITY_OK
-#define OFF    ELIGIBILITY_OFFLINE
-#define UNFIT  ELIGIBILITY_DEGRADED
-#define UNABLE ELIGIBILITY_NOT_READY
-#define SETTLED                                                                                              \
-        {                                                                                                    \
-                true, true, true                                                                             \
-        }
+#define FIT     ELIGIBILITY_OK
+#define OFF     ELIGIBILITY_OFFLINE
+#define UNFIT   ELIGIBILITY_DEGRADED
+#define UNABLE  ELIGIBILITY_NOT_READY
+#define SETTLED {true, true, true}
 
 /* order of preference: A, B, C */
 static const struct row rows[] = {
@@ -636,5 +633,5 @@ int main(void)
                 cmocka_unit_test(random_placement_is_valid_and_stable),
         };
 
-        return cmocka_run_group_tests_name("placement", tests, NULL, NULL);
+        return cmocka_run_group_tests_name("placement", tests, nullptr, nullptr);
 }

@@ -306,5 +306,5 @@ int main(void)
                 cmocka_unit_test(a_full_store_renews_nothing_after_a_long_pause),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -185,5 +185,5 @@ int main(int argc, char **argv)
         };
 
         benchmark = argc == 2 && strcmp(argv[1], "--benchmark") == 0;
-        return cmocka_run_group_tests_name("speed", tests, NULL, NULL);
+        return cmocka_run_group_tests_name("speed", tests, nullptr, nullptr);
 }

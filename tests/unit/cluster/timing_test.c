@@ -113,5 +113,5 @@ int main(void)
                 cmocka_unit_test(inconsistent_timing_is_refused),
         };
 
-        return cmocka_run_group_tests_name("timing", tests, NULL, NULL);
+        return cmocka_run_group_tests_name("timing", tests, nullptr, nullptr);
 }

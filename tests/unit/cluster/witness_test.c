@@ -88,7 +88,7 @@ static void a_document_is_kept_handed_over_and_never_replaced_by_an_older_one(vo
         q.document = document;
         q.document_size = sizeof(document);
         witness_grant_or_deny(&w, (instant){1000000}, &q, &a);
-        assert_true(a.granted && w.dirty && a.stored.n == 7 && a.document == NULL);
+        assert_true(a.granted && w.dirty && a.stored.n == 7 && a.document == nullptr);
         q = question(ARBITER_RENEW, ALPHA, 4);
         q.version = (struct version){.term = 4, .n = 6};
         q.document = (const uint8_t *)"old";
@@ -274,5 +274,5 @@ int main(void)
                 cmocka_unit_test(downgraded_node_is_not_taken_for_a_reverted_one),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -76,7 +76,7 @@ static void errors_name_their_cause(void **state)
         };
 
         for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
-                char *said = NULL;
+                char *said = nullptr;
                 size_t size = 0;
                 FILE *to = open_memstream(&said, &size);
 
@@ -96,5 +96,5 @@ int main(void)
                 cmocka_unit_test(errors_name_their_cause),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -106,7 +106,7 @@ static void joined_arguments_split_again(void **state)
 
 static void plain_words_are_not_quoted(void **state)
 {
-        static const char *const words[] = {"/bin/a", "--port=80", "10.0.0.1:80", "a b", NULL};
+        static const char *const words[] = {"/bin/a", "--port=80", "10.0.0.1:80", "a b", nullptr};
         char *text = argv_join((char *const *)words);
 
         assert_string_equal(text, "/bin/a --port=80 10.0.0.1:80 'a b'");
@@ -122,5 +122,5 @@ int main(void)
                 cmocka_unit_test(plain_words_are_not_quoted),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

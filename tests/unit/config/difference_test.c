@@ -27,53 +27,56 @@ static const struct row {
         const char *told;    /* against ALL */
         const char *refused; /* what cannot change; NULL: it can be reloaded */
 } rows[] = {
-        {ALL, "", NULL},
-        {"# another\n" ALERT GROUP CHECK "}" NODES CLUSTER, "", NULL},
+        {ALL, "", nullptr},
+        {"# another\n" ALERT GROUP CHECK "}" NODES CLUSTER, "", nullptr},
         {"cluster c { start-wait = 5s }" NODES GROUP CHECK "}" ALERT, "cluster: start-wait 10s -> 5s\n",
-         NULL},
-        {"cluster c { key = /k }" NODES GROUP CHECK "}" ALERT, "cluster: key /etc/haven/key -> /k\n", NULL},
+         nullptr},
+        {"cluster c { key = /k }" NODES GROUP CHECK "}" ALERT, "cluster: key /etc/haven/key -> /k\n",
+         nullptr},
         {"cluster d { }" NODES GROUP CHECK "}" ALERT, "cluster: name c -> d\n", "the cluster name"},
         {"cluster c { port = 7000 }" NODES GROUP CHECK "}" ALERT, "cluster: port 694 -> 7000\n",
          "the cluster port"},
         {"cluster c { profile = fast }" NODES GROUP CHECK "}" ALERT,
          "cluster: heartbeat 100ms -> 20ms\ncluster: dead 500ms -> 100ms\ncluster: warn 300ms -> 60ms\n",
-         NULL},
+         nullptr},
         {CLUSTER NODES "arbiter ping { target = 10.0.0.254 }" GROUP CHECK "}" ALERT,
-         "arbiter: none -> ping\narbiter: target {} -> {10.0.0.254}\n", NULL},
-        {CLUSTER NODES "node x { address = 10.0.0.3 }" GROUP CHECK "}" ALERT, "node x: added\n", NULL},
+         "arbiter: none -> ping\narbiter: target {} -> {10.0.0.254}\n", nullptr},
+        {CLUSTER NODES "node x { address = 10.0.0.3 }" GROUP CHECK "}" ALERT, "node x: added\n", nullptr},
         {CLUSTER "node a { address = 10.0.0.1 }\nnode b { address = 10.0.0.7 }" GROUP CHECK "}" ALERT,
-         "node b: address {10.0.0.2} -> {10.0.0.7}\n", NULL},
+         "node b: address {10.0.0.2} -> {10.0.0.7}\n", nullptr},
         {CLUSTER NODES GROUP CHECK "initial-state = maintenance }" ALERT,
-         "group g: initial-state (none) -> maintenance\n", NULL},
-        {CLUSTER NODES GROUP CHECK "failback = manual }" ALERT, "group g: failback auto -> manual\n", NULL},
+         "group g: initial-state (none) -> maintenance\n", nullptr},
+        {CLUSTER NODES GROUP CHECK "failback = manual }" ALERT, "group g: failback auto -> manual\n",
+         nullptr},
         {CLUSTER NODES "group g {\nnodes = {b, a}\naddress 10.0.0.9/24 { }\nservice s { }\n" CHECK "}" ALERT,
-         "group g: nodes {a, b} -> {b, a}\n", NULL},
+         "group g: nodes {a, b} -> {b, a}\n", nullptr},
         {CLUSTER NODES "group g {\nnodes = {a, b}\nservice s { }\naddress 10.0.0.9/24 { }\n" CHECK "}" ALERT,
-         "group g: address 10.0.0.9/24 moved in the start order\n", NULL},
+         "group g: address 10.0.0.9/24 moved in the start order\n", nullptr},
         {CLUSTER NODES "group g {\nnodes = {a, b}\nservice s { warm = yes }\naddress 10.0.0.9/24 { }\n" CHECK
                        "}" ALERT,
-         "group g, service s: warm no -> yes\ngroup g: address 10.0.0.9/24 moved in the start order\n", NULL},
+         "group g, service s: warm no -> yes\ngroup g: address 10.0.0.9/24 moved in the start order\n",
+         nullptr},
         {CLUSTER NODES "group g {\nnodes = {a, b}\naddress 10.0.0.8/24 { }\nservice s { }\n" CHECK "}" ALERT,
-         "group g: address 10.0.0.9/24 removed\ngroup g: address 10.0.0.8/24 added\n", NULL},
+         "group g: address 10.0.0.9/24 removed\ngroup g: address 10.0.0.8/24 added\n", nullptr},
         {CLUSTER NODES GROUP "check http {\nurl = http://10.0.0.9/\nfall = 5\n} }" ALERT,
-         "group g, check http: fall 3 -> 5\n", NULL},
+         "group g, check http: fall 3 -> 5\n", nullptr},
         {CLUSTER NODES GROUP "check tcp {\naddress = 10.0.0.9\nport = 80\n} }" ALERT,
-         "group g: check http removed\ngroup g: check tcp added\n", NULL},
+         "group g: check http removed\ngroup g: check tcp added\n", nullptr},
         {CLUSTER NODES GROUP CHECK "}\ngroup h {\nnodes = a\nservice h { }\n}" ALERT, "group h: added\n",
-         NULL},
-        {CLUSTER NODES ALERT, "group g: removed\n", NULL},
+         nullptr},
+        {CLUSTER NODES ALERT, "group g: removed\n", nullptr},
         {CLUSTER "node a {\naddress = 10.0.0.1\ncheck tcp {\naddress = 10.0.0.5\nport = 1\n}\n}\n"
                  "node b { address = 10.0.0.2 }\n" GROUP CHECK "}\n" ALERT,
-         "node a: check tcp added\n", NULL},
-        {ALL WATCH, "watch w: added\n", NULL},
-        {ALL "alert mail { to = root }", "alert mail: added\n", NULL},
-        {CLUSTER NODES GROUP CHECK "}", "alert exec: removed\n", NULL},
+         "node a: check tcp added\n", nullptr},
+        {ALL WATCH, "watch w: added\n", nullptr},
+        {ALL "alert mail { to = root }", "alert mail: added\n", nullptr},
+        {CLUSTER NODES GROUP CHECK "}", "alert exec: removed\n", nullptr},
         {CLUSTER NODES GROUP CHECK "}\nalert exec {\ncommand = /bin/page\non = split\n}",
          "alert exec: on {down, up, moved, split, blocked, failing, flapping, fenced, quorum, acknowledged, "
          "unknown} "
          "-> "
          "{split}\n",
-         NULL},
+         nullptr},
 };
 
 #define SECRETS(n)                                                                                           \
@@ -93,7 +96,7 @@ static const struct row {
 static void secrets_are_masked(void **state)
 {
         struct config *old = parsed(SECRETS("1")), *fresh = parsed(SECRETS("2"));
-        char *told = NULL, *shown = NULL;
+        char *told = nullptr, *shown = nullptr;
         size_t size;
         FILE *to = open_memstream(&told, &size);
 
@@ -132,7 +135,7 @@ static void secrets_are_masked(void **state)
 static void secrets_among_options_are_hidden(void **state)
 {
         struct config *old = parsed(OPTIONS("1")), *fresh = parsed(OPTIONS("2"));
-        char *shown = NULL;
+        char *shown = nullptr;
         size_t size;
         FILE *to = open_memstream(&shown, &size);
 
@@ -211,7 +214,7 @@ static void each_change_is_reported_in_one_line(void **state)
 
         for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 struct config *fresh = parsed(rows[i].fresh);
-                char *told = NULL;
+                char *told = nullptr;
                 size_t size = 0;
                 FILE *to = open_memstream(&told, &size);
                 int count = config_diff(old, fresh, to);
@@ -237,7 +240,7 @@ static void naming_the_default_times_is_a_change(void **state)
         for (size_t i = 0; i < ARRAY_SIZE(named); i++) {
                 text_format(text, sizeof(text), "cluster c { %s }" NODES GROUP CHECK "}" ALERT, named[i]);
                 struct config *fresh = parsed(text);
-                char *told = NULL;
+                char *told = nullptr;
                 size_t size = 0;
                 FILE *to = open_memstream(&told, &size);
                 assert_int_equal(config_diff(old, fresh, to), 1);
@@ -311,12 +314,12 @@ static void change_that_needs_a_restart_is_refused(void **state)
 
         for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 struct config *fresh = parsed(rows[i].fresh);
-                char *said = NULL;
+                char *said = nullptr;
                 size_t size = 0;
                 FILE *to = open_memstream(&said, &size);
                 bool possible = config_can_reload(old, fresh, mistakes_to, to);
                 fclose(to);
-                assert_int_equal(possible, rows[i].refused == NULL);
+                assert_int_equal(possible, rows[i].refused == nullptr);
                 if (rows[i].refused) {
                         assert_non_null(strstr(said, rows[i].refused));
                         assert_non_null(strstr(said, "stop havend on all nodes"));
@@ -367,9 +370,9 @@ static void changed_groups_and_resources_are_detected(void **state)
                                                    "service s { warm = yes }\n" CHECK "}" ALERT);
         const struct config_group *g = &old->group[0];
 
-        assert_int_equal(config_diff(old, same, NULL), 0);
-        assert_int_not_equal(config_diff(old, other, NULL), 0);
-        assert_int_not_equal(config_diff(old, warm, NULL), 0);
+        assert_int_equal(config_diff(old, same, nullptr), 0);
+        assert_int_not_equal(config_diff(old, other, nullptr), 0);
+        assert_int_not_equal(config_diff(old, warm, nullptr), 0);
         assert_true(config_resource_equal(&g->resource[0], &warm->group[0].resource[0]));
         assert_false(config_resource_equal(&g->resource[1], &warm->group[0].resource[1]));
         assert_false(config_resource_equal(&g->resource[0], &g->resource[1]));
@@ -396,5 +399,5 @@ int main(void)
                 cmocka_unit_test(changed_groups_and_resources_are_detected),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -14,7 +14,7 @@ void mistakes_to(void *user, const char *file, int line, const char *text)
 
 char *file_text(const char *path)
 {
-        char *text = NULL;
+        char *text = nullptr;
         size_t size = 0;
         FILE *from = fopen(path, "re");
 
@@ -30,7 +30,7 @@ char *file_text(const char *path)
 
 char *printed(const struct config *c)
 {
-        char *text = NULL;
+        char *text = nullptr;
         size_t size = 0;
         FILE *to = open_memstream(&text, &size);
 

@@ -31,7 +31,7 @@ static char *out_of(const char *conf)
 static void invalid_file_gives_the_expected_errors(void **state)
 {
         const char *path = *state;
-        char *said = NULL;
+        char *said = nullptr;
         size_t size = 0;
         FILE *to = open_memstream(&said, &size);
 
@@ -110,11 +110,11 @@ static void node_is_found_by_host_name(void **state)
                                                {"web1.example.org", "web1"},
                                                {"db", "DB.example.org"},
                                                {"db.example.org", "DB.example.org"},
-                                               {"db.example.com", NULL},
-                                               {"x", NULL},
+                                               {"db.example.com", nullptr},
+                                               {"x", nullptr},
                                                {"x.one", "x.one"},
-                                               {"web", NULL},
-                                               {"", NULL}};
+                                               {"web", nullptr},
+                                               {"", nullptr}};
 
         for (size_t i = 0; i < ARRAY_SIZE(hosts); i++) {
                 int found = config_find_node_by_hostname(c, hosts[i][0]);
@@ -125,7 +125,7 @@ static void node_is_found_by_host_name(void **state)
 
 static void missing_file_is_reported(void **state)
 {
-        char *said = NULL;
+        char *said = nullptr;
         size_t size = 0;
         FILE *to = open_memstream(&said, &size);
 
@@ -141,10 +141,10 @@ static void a_command_gets_its_host_once(void **state)
         static const struct {
                 const char *words, *hosts;
         } cases[] = {
-                {"command = \"/check_ping -H %h\"  style = nagios", NULL},
-                {"command = \"/bin/curl http://%h/\"", NULL},
+                {"command = \"/check_ping -H %h\"  style = nagios", nullptr},
+                {"command = \"/bin/curl http://%h/\"", nullptr},
                 {"command = /bin/look", "10.0.0.7"}, /* the manual has said so from the first release on */
-                {"command = /bin/look  hosts = {}", NULL},
+                {"command = /bin/look  hosts = {}", nullptr},
                 {"command = /bin/look  hosts = other.example", "other.example"},
                 {"command = \"/http.monitor -t 5\"  style = mon", "10.0.0.7"},
                 {"command = \"/http.monitor -h %h\"  style = mon", "10.0.0.7"},
@@ -175,25 +175,25 @@ static void a_command_gets_its_host_once(void **state)
 static void suspicious_settings_cause_warnings(void **state)
 {
         static const char *const cases[][2] = {
-                {"check smtp { address = 10.0.0.9 }", NULL},
+                {"check smtp { address = 10.0.0.9 }", nullptr},
                 {"check smtp { address = 10.0.0.9  timeout = 1s }", "greeting takes longer than 1s"},
-                {"check smtp { address = 10.0.0.9  interval = 30s  timeout = 10s }", NULL},
+                {"check smtp { address = 10.0.0.9  interval = 30s  timeout = 10s }", nullptr},
                 {"check tls { address = 10.0.0.9  verify = yes }", "server-name"},
-                {"check tls { address = 10.0.0.9  verify = yes  server-name = a.example }", NULL},
+                {"check tls { address = 10.0.0.9  verify = yes  server-name = a.example }", nullptr},
                 {"check http { url = \"https://10.0.0.9:99/\"  host = a.example }", "(SNI)"},
-                {"check http { url = \"https://a.example/\"  address = 10.0.0.9 }", NULL},
+                {"check http { url = \"https://a.example/\"  address = 10.0.0.9 }", nullptr},
                 {"check command { command = \"/p -w 9\"  style = nagios  hosts = b.example }", "hosts = {}"},
-                {"check command { command = \"/p -H\"  style = nagios  hosts = b.example }", NULL},
-                {"check command { command = /p  style = nagios }", NULL},
+                {"check command { command = \"/p -H\"  style = nagios  hosts = b.example }", nullptr},
+                {"check command { command = /p  style = nagios }", nullptr},
                 {"address 10.0.0.8/24 { route = \"default via 10.1.0.1\" }", "gateway"},
-                {"address 10.0.0.8/24 { route = \"default via 10.0.0.1\" }", NULL},
+                {"address 10.0.0.8/24 { route = \"default via 10.0.0.1\" }", nullptr},
                 {"filesystem /a { device = /dev/shop/a } }\ngroup h { nodes = a  filesystem /b { device = "
                  "/dev/shop/b }",
                  "shares an LVM volume group"},
                 {"filesystem /a { device = /dev/mapper/san-a } }\n"
                  "group h { nodes = a  filesystem /b { device = /dev/mapper/san-b }",
-                 NULL},
-                {FIVE_ALIASES, NULL},
+                 nullptr},
+                {FIVE_ALIASES, nullptr},
                 {FIVE_ALIASES "}\ngroup h { nodes = a " ALIAS(6), "allows 5 alias IPs"},
         };
         char text[1024];
@@ -244,7 +244,7 @@ static void an_exclude_pattern_that_cannot_match_is_a_warning(void **state)
                 {"\"!keep\", b", "no earlier pattern"},
                 {"\"*.[ch\"", "bracket"},
                 {"\"cache\\\\\"", "backslash"},
-                {"/srv/www2, /cache/, .git, \"*.[ch]\", \"!keep\", \"[[]\", \"[#]a\"", NULL}};
+                {"/srv/www2, /cache/, .git, \"*.[ch]\", \"!keep\", \"[[]\", \"[#]a\"", nullptr}};
         char text[512];
 
         for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
@@ -323,7 +323,7 @@ static void any_text_is_printed_so_that_it_reads_back(void **state)
         char value[128];
 
         for (int i = 0; i < 3000; i++) {
-                char quote = i % 2 ? '"' : '\'', *text = NULL;
+                char quote = i % 2 ? '"' : '\'', *text = nullptr;
                 size_t size;
                 FILE *to = open_memstream(&text, &size);
                 make_text(value, &seed, quote);
@@ -349,7 +349,7 @@ static void any_text_is_printed_so_that_it_reads_back(void **state)
 /* `groups` groups of 32 addresses each; both nodes may carry them all, as far as `capacity` goes. */
 static char *many_addresses(size_t groups, int capacity)
 {
-        char *text = NULL;
+        char *text = nullptr;
         size_t size;
         FILE *to = open_memstream(&text, &size);
 
@@ -374,7 +374,7 @@ static void addresses_are_limited_by_shared_memory(void **state)
         const size_t fit = VIRTUAL_IPS_MAX / RESOURCES_MAX;
         char *good = many_addresses(fit, 0), *bad = many_addresses(fit + 1, 0),
              *bounded = many_addresses(fit + 1, (int)fit), *unbounded = many_addresses(fit + 1, (int)fit + 1);
-        char *said = NULL;
+        char *said = nullptr;
         size_t size;
 
         config_free(parsed(good));
@@ -537,7 +537,7 @@ static void unicode_space_is_reported_with_its_line(void **state)
                 }
                 if (*at != ' ' || memchr(begin, '#', (size_t)(at - begin)))
                         continue;
-                char *said = NULL;
+                char *said = nullptr;
                 size_t size;
                 FILE *to = open_memstream(&said, &size);
                 sprintf(spoilt, "%.*s" NBSP "%s", (int)(at - text), text, at + 1);
@@ -562,7 +562,7 @@ static void unicode_space_is_reported_with_its_line(void **state)
  * reads. */
 static void a_thousand_services_of_ten_servers_are_read_and_read_back(void **state)
 {
-        char *text = NULL;
+        char *text = nullptr;
         size_t size = 0;
         FILE *to = open_memstream(&text, &size);
 
@@ -606,7 +606,7 @@ static void a_thousand_services_of_ten_servers_are_read_and_read_back(void **sta
 static void error_about_a_long_value_keeps_its_reason(void **state)
 {
         char text[8192] = "cluster c { }\nnode a { address = 10.0.0.1  check tcp { port = 1  send = ",
-             *said = NULL;
+             *said = nullptr;
         size_t size, n = strlen(text);
         FILE *to = open_memstream(&said, &size);
 
@@ -623,7 +623,7 @@ static void error_about_a_long_value_keeps_its_reason(void **state)
 
 static void a_file_that_is_too_large_is_not_read(void **state)
 {
-        char path[] = "/tmp/haven-large-XXXXXX", expected[128], *said = NULL;
+        char path[] = "/tmp/haven-large-XXXXXX", expected[128], *said = nullptr;
         int fd = mkstemp(path);
         size_t size = 0;
         FILE *to = open_memstream(&said, &size);
@@ -648,7 +648,7 @@ static void add_files(const char *directory, CMUnitTestFunction test)
         glob_t found;
 
         assert_int_equal(chdir(directory), 0);
-        if (glob("*.conf", 0, NULL, &found) != 0)
+        if (glob("*.conf", 0, nullptr, &found) != 0)
                 fail_msg("no files in %s", directory);
         for (size_t i = 0; i < found.gl_pathc; i++) {
                 char *name = strdup(found.gl_pathv[i]);
@@ -728,8 +728,8 @@ int main(void)
         add_files(EXAMPLES, an_example_means_the_same_in_whatever_form_it_is_saved);
         if (test_count < FILES_LEAST)
                 return 1;
-        int failed = _cmocka_run_group_tests("files", tests, test_count, NULL, NULL);
-        failed += cmocka_run_group_tests_name("all files", others, NULL, NULL);
+        int failed = _cmocka_run_group_tests("files", tests, test_count, nullptr, nullptr);
+        failed += cmocka_run_group_tests_name("all files", others, nullptr, nullptr);
         for (size_t i = 0; i < test_count; i++)
                 free((char *)tests[i].name);
         return failed;

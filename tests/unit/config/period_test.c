@@ -27,20 +27,20 @@ static void period_is_parsed_and_printed(void **state)
                 {"sat-mon", "mon sat-sun"},
                 {"sun", "sun"},
                 {"22:30-6:00", "22:30-6:00"},
-                {"mon 24:00-6:00", NULL},
-                {"mon 8:00-8:00", NULL},
-                {"mon 8-18", NULL},
-                {"mon 8:00", NULL},
-                {"8:00-18:00 mon", NULL},
-                {"mon-fry", NULL},
-                {"monday", NULL},
-                {"25:00-26:00", NULL},
-                {"8:60-9:00", NULL},
-                {"8:00-24:01", NULL},
-                {"", NULL},
-                {"  ", NULL},
-                {"8:00-18:00x", NULL},
-                {"1:00-2:00 3:00-4:00 5:00-6:00 7:00-8:00 9:00-10:00", NULL},
+                {"mon 24:00-6:00", nullptr},
+                {"mon 8:00-8:00", nullptr},
+                {"mon 8-18", nullptr},
+                {"mon 8:00", nullptr},
+                {"8:00-18:00 mon", nullptr},
+                {"mon-fry", nullptr},
+                {"monday", nullptr},
+                {"25:00-26:00", nullptr},
+                {"8:60-9:00", nullptr},
+                {"8:00-24:01", nullptr},
+                {"", nullptr},
+                {"  ", nullptr},
+                {"8:00-18:00x", nullptr},
+                {"1:00-2:00 3:00-4:00 5:00-6:00 7:00-8:00 9:00-10:00", nullptr},
         };
         char why[256], text[PERIOD_TEXT_SIZE];
         struct config_period p;
@@ -87,7 +87,7 @@ static void period_matches_its_times(void **state)
                     rows[i].holds)
                         fail_msg("%s at %d %d:%02d", rows[i].text, rows[i].day, rows[i].hour, rows[i].minute);
         }
-        assert_true(period_list_contains(NULL, 0, MON, 0));
+        assert_true(period_list_contains(nullptr, 0, MON, 0));
         period_parse("mon", &p[0], why, sizeof(why));
         period_parse("wed", &p[1], why, sizeof(why));
         assert_true(period_list_contains(p, 2, WED, 0));
@@ -101,5 +101,5 @@ int main(void)
                 cmocka_unit_test(period_matches_its_times),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -34,7 +34,7 @@ static void unusual_check_timing_causes_a_warning(void **state)
                 {"tcp { interval = 2s  quick = 5s }",
                  "f:4: check tcp: the recheck interval (quick = 5s) has no effect, because it is longer "
                  "than the normal interval (2s); decrease or remove 'quick'\n"},
-                {"tcp { interval = 5s  timeout = 5s  quick = 1s }", NULL},
+                {"tcp { interval = 5s  timeout = 5s  quick = 1s }", nullptr},
         };
 
         for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
@@ -51,7 +51,7 @@ static void unusual_check_timing_causes_a_warning(void **state)
 static void contradiction_is_refused_in_strict_mode(void **state)
 {
         const char *text = with_check("smtp { verify = yes }");
-        char *said = NULL;
+        char *said = nullptr;
         size_t size = 0;
         FILE *to = open_memstream(&said, &size);
 
@@ -70,7 +70,7 @@ static void contradiction_is_refused_in_strict_mode(void **state)
 /* The errors for a director with `count` real servers in two pools. The caller frees them. */
 static char *errors_of_director(const char *backend, const char *settings, int count)
 {
-        char *text = NULL, *errors = NULL;
+        char *text = nullptr, *errors = nullptr;
         size_t size = 0;
         FILE *to = open_memstream(&text, &size);
 
@@ -96,17 +96,17 @@ static void nft_limits_the_servers_of_a_service(void **state)
                 int count;
                 const char *error;
         } cases[] = {
-                {"nft", "scheduler = mh", 508, NULL},
+                {"nft", "scheduler = mh", 508, nullptr},
                 {"nft", "scheduler = mh", 509,
                  "f:4: virtual 10.0.0.8:80 has 509 real servers, but backend = nft supports at most 508 with "
                  "scheduler = mh; remove servers or use backend = ipvs\n"},
-                {"nft", "scheduler = sh  fallback = 127.0.0.1:80", 507, NULL},
+                {"nft", "scheduler = sh  fallback = 127.0.0.1:80", 507, nullptr},
                 {"nft", "scheduler = sh  fallback = 127.0.0.1:80", 508,
                  "509 real servers including the fallback"},
-                {"nft", "", 1023, NULL},
+                {"nft", "", 1023, nullptr},
                 {"nft", "", 1024, "at most 1023 with scheduler = wrr"},
-                {"ipvs", "scheduler = mh", 1024, NULL},
-                {"auto", "scheduler = mh", 1024, NULL},
+                {"ipvs", "scheduler = mh", 1024, nullptr},
+                {"auto", "scheduler = mh", 1024, nullptr},
         };
 
         for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
@@ -136,5 +136,5 @@ int main(void)
                 cmocka_unit_test(the_nft_limit_does_not_prevent_a_start),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

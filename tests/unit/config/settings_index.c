@@ -26,13 +26,13 @@ static void print_manual_page(const struct config_setting *setting, FILE *to)
 
         snprintf(heading, sizeof(heading), "\n## %s\n", setting->section);
         snprintf(entry, sizeof(entry), "\n*%s* = ", setting->name);
-        if (glob(ROOT "/man/*.scd", 0, NULL, &pages) != 0)
+        if (glob(ROOT "/man/*.scd", 0, nullptr, &pages) != 0)
                 abort();
         for (size_t i = 0; i < pages.gl_pathc; i++) {
                 char *page = file_text(pages.gl_pathv[i]);
                 const char *section = strstr(page, heading);
-                const char *found = section ? strstr(section, entry) : NULL;
-                const char *end = section ? strstr(section + 1, "\n#") : NULL;
+                const char *found = section ? strstr(section, entry) : nullptr;
+                const char *end = section ? strstr(section + 1, "\n#") : nullptr;
 
                 if (found && (!end || found < end))
                         fprintf(to, "\nSee %.*s.\n", (int)strcspn(page, "\n"), page);
@@ -136,7 +136,7 @@ static void print_index(FILE *to)
 int main(int argc, char **argv)
 {
         bool update = argc == 2 && strcmp(argv[1], "--write") == 0;
-        char *generated = NULL;
+        char *generated = nullptr;
         size_t size;
         FILE *to = update ? fopen(INDEX, "we") : open_memstream(&generated, &size);
 

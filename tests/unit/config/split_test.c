@@ -68,5 +68,5 @@ int main(void)
                 cmocka_unit_test(each_remedy_is_accepted),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

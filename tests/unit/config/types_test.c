@@ -86,19 +86,19 @@ static const struct example examples[] = {
          "drbd r",
          "disk = /dev/sdb",
          "device = /dev/drbd1  port = 7790  keep = no",
-         {NULL},
+         {nullptr},
          {0x61384580b14e5715, 0xab80a87ab28fa70c}},
         {PAIR,
          "volume v",
          "paths = {/srv/a, /srv/b}",
          "size = 2G  volume-group = vg0  port = 7790",
-         {NULL},
+         {nullptr},
          {0xd2b04be023714f41, 0xdb40e70c145b1cef}},
         {PAIR,
          "compose shop",
          "file = /srv/shop/compose.yaml",
          "start-timeout = 5s  stop-timeout = 6s",
-         {NULL},
+         {nullptr},
          {0xe1197ee7faf3d31d, 0x5dcf9e80321518fe}},
         {PAIR,
          "ocf o",
@@ -116,7 +116,7 @@ static const struct example examples[] = {
          "mirror /srv/m",
          "",
          "loss = 9s  port = 7000  rate = 2M  receivers = r  exclude = x  on-change = /bin/c",
-         {NULL},
+         {nullptr},
          {0x72ad4f4c3bcedd82, 0x1dc362c7de232bae}},
         {EVERYWHERE,
          "gluster v",
@@ -140,7 +140,7 @@ static const struct example examples[] = {
          "anycast 10.9.0.9",
          "bgp = bird",
          "bgp-socket = /run/b  bgp-sessions = up",
-         {NULL},
+         {nullptr},
          {0x70333f44e2876f63, 0xa8b2e94daef75643}},
 };
 
@@ -204,5 +204,5 @@ int main(void)
                 cmocka_unit_test(only_some_settings_replace_a_resource),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

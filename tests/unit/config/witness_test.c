@@ -16,7 +16,7 @@
 /* What is said of such a file, each on a line; the caller's to free. */
 static char *read_as(const char *text, struct witness_config *ret_config)
 {
-        char directory[] = "/tmp/haven-witness-XXXXXX", *said = NULL;
+        char directory[] = "/tmp/haven-witness-XXXXXX", *said = nullptr;
         size_t size = 0;
         FILE *to = open_memstream(&said, &size);
 
@@ -97,5 +97,5 @@ int main(void)
                 cmocka_unit_test(errors_have_line_numbers),
         };
 
-        return cmocka_run_group_tests_name("witness.conf", tests, NULL, NULL);
+        return cmocka_run_group_tests_name("witness.conf", tests, nullptr, nullptr);
 }

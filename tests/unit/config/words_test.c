@@ -32,12 +32,12 @@ static void only_a_typo_gets_a_suggestion(void **state)
                 {"poort", "port"},
                 {"ded", "dead"},
                 {"kye", "key"},
-                {"deadtime", NULL},
-                {"colour", NULL},
-                {"beat", NULL},
-                {"", NULL},
-                {"k", NULL},
-                {"a-word-that-is-longer-than-any-other-word-is", NULL},
+                {"deadtime", nullptr},
+                {"colour", nullptr},
+                {"beat", nullptr},
+                {"", nullptr},
+                {"k", nullptr},
+                {"a-word-that-is-longer-than-any-other-word-is", nullptr},
         };
 
         for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
@@ -57,7 +57,7 @@ static char *chapter(const char *page, const char *section)
         const char *begin = strstr(page, heading);
         if (!begin) {
                 fail_msg("no chapter '%s'", section);
-                return NULL;
+                return nullptr;
         }
         const char *end = strstr(begin + 1, "\n#");
         return strndup(begin, end ? (size_t)(end - begin) : strlen(begin));
@@ -68,7 +68,7 @@ static bool has_chapter(const char *page, const char *section)
         char heading[64];
 
         snprintf(heading, sizeof(heading), "\n## %s\n", section);
-        return strstr(page, heading) != NULL;
+        return strstr(page, heading) != nullptr;
 }
 
 /* What is said of a word: from "*word* = " at the begin of a line to the next such. */
@@ -80,7 +80,7 @@ static char *paragraph(const char *text, const char *section, const char *word)
         const char *begin = strstr(text, begins);
         if (!begin) {
                 fail_msg("%s: no word '%s'", section, word);
-                return NULL;
+                return nullptr;
         }
         const char *end = strstr(begin + 1, "\n*");
         return strndup(begin, end ? (size_t)(end - begin) : strlen(begin));
@@ -151,7 +151,7 @@ static void manual_matches_the_settings_table(void **state)
         const struct config_setting *w;
 
         for (size_t i = 0; (w = schema_setting_at(i)); i++) {
-                bool alerts = schema_setting_applies_to(w, "alert", NULL) ||
+                bool alerts = schema_setting_applies_to(w, "alert", nullptr) ||
                               strncmp(w->section, "alert ", 6) == 0 || strncmp(w->section, "watch", 5) == 0;
                 bool dog = strcmp(w->section, "watchdog") == 0;
                 bool copy = strcmp(w->section, "postgresql") == 0 || strcmp(w->section, "mariadb") == 0 ||
@@ -210,7 +210,7 @@ static void stated_cluster_defaults_change_nothing(void **state)
         const struct config_setting *w;
         char text[256];
 
-        for (size_t i = 0; (w = schema_next_setting("cluster", NULL, &i));) {
+        for (size_t i = 0; (w = schema_next_setting("cluster", nullptr, &i));) {
                 /* The table has their initial values, and setting them disables automatic tuning. */
                 bool tuned = strcmp(w->name, "heartbeat") == 0 || strcmp(w->name, "dead") == 0;
                 if (tuned || !w->default_value || !w->default_value[0] || w->default_value[0] == '<')
@@ -286,5 +286,5 @@ int main(void)
                 cmocka_unit_test(manual_has_no_unknown_settings),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -17,10 +17,10 @@ static void ignore_error(void *user, const char *file, int line, const char *tex
 static void test_predicted_placement(void **state)
 {
         json_auto_t *response =
-                json_loads(recording_get_nth("4301bd2a/admin-apply.txt", "response", 2).text, 0, NULL);
+                json_loads(recording_get_nth("4301bd2a/admin-apply.txt", "response", 2).text, 0, nullptr);
         auto_config struct config *both =
-                config_parse(GROUP("alpha, beta"), "haven.conf", ignore_error, NULL);
-        auto_config struct config *on_beta = config_parse(GROUP("beta"), "haven.conf", ignore_error, NULL);
+                config_parse(GROUP("alpha, beta"), "haven.conf", ignore_error, nullptr);
+        auto_config struct config *on_beta = config_parse(GROUP("beta"), "haven.conf", ignore_error, nullptr);
         static struct service_watch watch = {.count = 1, .group[0].name = "web"};
         json_auto_t *status = json_pack("{s:[{s:s, s:s, s:s}]}", "groups", "name", "web", "node", "beta",
                                         "running_on", "beta");
@@ -46,5 +46,5 @@ int main(void)
                 cmocka_unit_test(test_predicted_placement),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -38,7 +38,7 @@ static struct recording get_only_record(enum alert_record_type type)
 static void test_file_is_written_as_it_was_read(void **state)
 {
         static const size_t count[] = {0, 3, 1, 1, 1, 1, 1, 3, 1, 1, 4, 4, 1, 0, 2, 1, 1};
-        auto_free uint8_t *bytes = NULL;
+        auto_free uint8_t *bytes = nullptr;
         size_t n;
 
         for (size_t type = 1; type < sizeof(count) / sizeof(count[0]); type++)
@@ -56,7 +56,7 @@ static void test_changes_in_a_heartbeat(void **state)
 
         assert_int_equal(packet_decode(r.bytes, r.size, &message), PACKET_ACCEPTED);
         const uint8_t *update = packet_find_piggyback(r.bytes, r.size, &n);
-        assert_int_equal(alert_state_merge_update(beta, ALPHA, update, n, NULL, NULL), 0);
+        assert_int_equal(alert_state_merge_update(beta, ALPHA, update, n, nullptr, nullptr), 0);
         const struct alert_record *note = alert_state_get(
                 beta, alert_state_key(ALERT_RECORD_AGENT_SHARED_DATA, "ip 10.77.0.0/24 alpha"));
         assert_non_null(note);

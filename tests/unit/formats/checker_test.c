@@ -60,7 +60,7 @@ static void test_saved_states(void **state)
         uv_loop_t loop;
 
         assert_int_equal(uv_loop_init(&loop), 0);
-        assert_int_equal(checker_new(&loop, "/nonexistent", NULL, NULL, &c), 0);
+        assert_int_equal(checker_new(&loop, "/nonexistent", nullptr, nullptr, &c), 0);
         assert_int_equal(checker_load_states(c, path), 0);
         assert_true(c->saved.count == 4 && c->saved_at.us == 0x401d3731);
         uint32_t id = HTTP_CHECK;
@@ -81,5 +81,5 @@ int main(void)
                 cmocka_unit_test(test_saved_states),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

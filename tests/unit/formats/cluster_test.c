@@ -194,5 +194,5 @@ int main(void)
                 cmocka_unit_test(test_register_in_etcd),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

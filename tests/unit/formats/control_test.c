@@ -60,7 +60,7 @@ static void assert_written_as_recorded(struct recording r, json_t *json)
 static void test_status(void **state)
 {
         struct recording r = recording_get("4301bd2a/status.txt", "view");
-        json_auto_t *json = json_loadb(r.text, r.size, 0, NULL);
+        json_auto_t *json = json_loadb(r.text, r.size, 0, nullptr);
         static struct view v;
 
         assert_int_equal(view_from_json(json, &v), 0);
@@ -89,7 +89,8 @@ static void test_event_log(void **state)
         assert_int_equal(journal_open(recording_save(r, "events.log"), &j), 0);
         journal_read(j, 0, JOURNAL_READ_MAX, compare_event, (void *)&rest);
         assert_string_equal(rest, "");
-        assert_int_equal(journal_append(j, &(struct journal_entry){1, "order", "", "", "", NULL}, &next), 0);
+        assert_int_equal(journal_append(j, &(struct journal_entry){1, "order", "", "", "", nullptr}, &next),
+                         0);
         assert_int_equal(next.number, 46);
         journal_close(j);
 }
@@ -129,5 +130,5 @@ int main(void)
                 cmocka_unit_test(test_status_file),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

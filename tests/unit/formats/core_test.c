@@ -74,7 +74,7 @@ static void fail_on_error(void *user, const char *file, int line, const char *te
 
 static struct config *load_config(const char *name)
 {
-        return config_parse(recording_get(CONFIGS, name).text, name, fail_on_error, NULL);
+        return config_parse(recording_get(CONFIGS, name).text, name, fail_on_error, nullptr);
 }
 
 static int start(void **state)
@@ -138,7 +138,7 @@ static void test_events_of_another_node(void **state)
                                          .timeline.entry = entries};
         alpha.event_collector->request = &waiting;
         core_piggyback_read(&alpha, BETA, reply.bytes, reply.size);
-        alpha.event_collector->request = NULL;
+        alpha.event_collector->request = nullptr;
         assert_true(waiting.answer[BETA].complete && waiting.timeline.n == 2);
         assert_string_equal(entries[0].event.code, "arbiter-vote-granted");
         assert_string_equal(entries[1].event.text, "elected cluster leader (election 2)");
@@ -188,7 +188,7 @@ static void test_addresses_of_the_new_owner(void **state)
         assert_string_equal(get_note(&alpha, "ip", address, BETA), "10.77.0.2");
         assert_true(get_mac(&alpha, address, BETA, &mac));
         assert_memory_equal(mac.bytes, "\xfe\x8f\x26\x75\x07\x15", sizeof(mac.bytes));
-        publish_addresses(&alpha, address, NULL); /* alpha's own notes are there already */
+        publish_addresses(&alpha, address, nullptr); /* alpha's own notes are there already */
 }
 
 static void test_watched_services(void **state)

@@ -199,5 +199,5 @@ int main(void)
                 cmocka_unit_test(test_services_of_a_director),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -43,7 +43,7 @@ struct recording recording_get_nth(const char *sample, const char *label, int in
 {
         static char *entries[ENTRIES_MAX];
         static size_t count;
-        auto_free char *text = NULL;
+        auto_free char *text = nullptr;
         size_t size = 0;
 
         assert_true(file_read_all(PATH_FORMAT(SAMPLES "/%s", sample), FILE_SIZE_MAX, &text) > 0);
@@ -136,7 +136,7 @@ void assert_bytes_as_recorded(struct recording r, const void *bytes, size_t size
 
 void assert_file_as_recorded(struct recording r, const char *name)
 {
-        auto_free char *bytes = NULL;
+        auto_free char *bytes = nullptr;
         ssize_t n = file_read_all(PATH_FORMAT("%s/%s", recording_directory(), name), FILE_SIZE_MAX, &bytes);
 
         assert_bytes_as_recorded(r, bytes, (size_t)n);
@@ -153,20 +153,18 @@ static void assert_included(json_t *recorded, json_t *written, const char *name)
             json_array_size(recorded) != json_array_size(written) ||
             (!json_is_object(recorded) && !json_is_array(recorded) && !json_equal(recorded, written)))
                 fail_msg("the member \"%s\" is missing or has changed", name);
-        json_object_foreach(recorded, key, value)
-        {
+        json_object_foreach (recorded, key, value) {
                 assert_included(value, json_object_get(written, key), key);
         }
-        json_array_foreach(recorded, i, value)
-        {
+        json_array_foreach (recorded, i, value) {
                 assert_included(value, json_array_get(written, i), name);
         }
 }
 
 void assert_json_as_recorded(struct recording r, const char *text, size_t size)
 {
-        json_auto_t *recorded = json_loadb(r.text, r.size, 0, NULL);
-        json_auto_t *written = json_loadb(text, size, 0, NULL);
+        json_auto_t *recorded = json_loadb(r.text, r.size, 0, nullptr);
+        json_auto_t *written = json_loadb(text, size, 0, nullptr);
 
         assert_non_null(recorded);
         assert_included(recorded, written, "");

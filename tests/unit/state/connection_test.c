@@ -63,5 +63,5 @@ int main(void)
                 cmocka_unit_test(rejects_invalid_and_incomplete_lines),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -120,11 +120,11 @@ static void serve(void)
         sigemptyset(&set);
         sigaddset(&set, SIGTERM);
         sigaddset(&set, SIGHUP);
-        sigprocmask(SIG_BLOCK, &set, NULL);
+        sigprocmask(SIG_BLOCK, &set, nullptr);
         supervisor_ipc_send(&in, CORE_MSG_READY);
         report("serving\n");
         turn();
-        while ((number = sigtimedwait(&set, NULL, &pause)) != SIGTERM) {
+        while ((number = sigtimedwait(&set, nullptr, &pause)) != SIGTERM) {
                 if (number == SIGHUP)
                         report("reload\n");
                 if (renewal.us)

@@ -34,15 +34,15 @@ static const struct {
          "/sys/fs/cgroup/unified/user.slice/s-1.scope"},
         {"part of the tree is mounted", PART, "0::/system.slice/x.service\n", 0, "/mnt/slice/x.service"},
         {"that part is the own cgroup", PART, "0::/system.slice\n", 0, "/mnt/slice"},
-        {"the part does not show us", PART, "0::/user.slice\n", -ENOENT, NULL},
-        {"nor does a like name", PART, "0::/system.slices/x\n", -ENOENT, NULL},
+        {"the part does not show us", PART, "0::/user.slice\n", -ENOENT, nullptr},
+        {"nor does a like name", PART, "0::/system.slices/x\n", -ENOENT, nullptr},
         {"a later mount shows us", PART MIXED, "0::/user.slice\n", 0, "/sys/fs/cgroup/unified/user.slice"},
         {"a blank in the mount point", BLANK, "0::/a\n", 0, "/mnt/c g/a"},
-        {"no cgroup2 mounted", PROC V1, "8:pids:/\n0::/\n", -ENOENT, NULL},
-        {"no cgroup2 in the kernel", PROC V1, "8:pids:/\n", -ENOENT, NULL},
-        {"nothing at all", "", "", -ENOENT, NULL},
-        {"garbage", "- cgroup2 \n - cgroup2 a\n1 - cgroup2 b", "0::/\n", -ENOENT, NULL},
-        {"a path without its slash", PURE, "0::x\n", -ENOENT, NULL},
+        {"no cgroup2 mounted", PROC V1, "8:pids:/\n0::/\n", -ENOENT, nullptr},
+        {"no cgroup2 in the kernel", PROC V1, "8:pids:/\n", -ENOENT, nullptr},
+        {"nothing at all", "", "", -ENOENT, nullptr},
+        {"garbage", "- cgroup2 \n - cgroup2 a\n1 - cgroup2 b", "0::/\n", -ENOENT, nullptr},
+        {"a path without its slash", PURE, "0::x\n", -ENOENT, nullptr},
 };
 
 static void the_own_cgroup_is_found(void **state)
@@ -89,7 +89,7 @@ static void surviving_process_is_identified_by_cgroup(void **state)
         moved = f && fclose(f) == 0 && moved;
         bool after = cgroup_is_database_process(path, child);
         kill(child, SIGKILL);
-        waitpid(child, NULL, 0);
+        waitpid(child, nullptr, 0);
         assert_int_equal(cgroup_kill_and_remove(data), 0);
         assert_int_equal(cgroup_kill_and_remove(path), 0);
         assert_false(before);
@@ -106,5 +106,5 @@ int main(void)
                 cmocka_unit_test(surviving_process_is_identified_by_cgroup),
         };
 
-        return cmocka_run_group_tests_name("cgroup", tests, NULL, NULL);
+        return cmocka_run_group_tests_name("cgroup", tests, nullptr, nullptr);
 }

@@ -74,7 +74,7 @@ static void address_makes_only_valid_transitions(void **state)
                 a->ifindex = 3;
                 atomic_store(&a->state, transitions[i].from);
                 switch (transitions[i].verb) {
-                case HOLD: done = shared_address_mark_held(l, &a->ip, 24, 3) != NULL; break;
+                case HOLD: done = shared_address_mark_held(l, &a->ip, 24, 3) != nullptr; break;
                 case BEGIN: done = shared_address_begin_release(a); break;
                 case FREE: done = shared_address_mark_free(a); break;
                 }
@@ -316,5 +316,5 @@ int main(void)
                 cmocka_unit_test(a_renewal_moves_the_supervisors_timer),
         };
 
-        return cmocka_run_group_tests_name("ledger", tests, NULL, NULL);
+        return cmocka_run_group_tests_name("ledger", tests, nullptr, nullptr);
 }

@@ -36,8 +36,8 @@ static struct run parse(const char *const *args)
 
 static void options_are_parsed_and_forwarded(void **state)
 {
-        const char *const args[] = {"-c", "/a/b",           "-n", "beta", "-f", "--run-dir",
-                                    "/r", "--state-dir=/s", NULL};
+        const char *const args[] = {"-c", "/a/b",           "-n",   "beta", "-f", "--run-dir",
+                                    "/r", "--state-dir=/s", nullptr};
         char *handed[OPTIONS_ARGV_SIZE];
         struct run r = parse(args);
 
@@ -55,7 +55,7 @@ static void options_are_parsed_and_forwarded(void **state)
 
 static void defaults_are_the_host_name_and_standard_paths(void **state)
 {
-        const char *const args[] = {NULL};
+        const char *const args[] = {nullptr};
         char host[256] = "";
         struct run r = parse(args);
 
@@ -73,7 +73,7 @@ static void defaults_are_the_host_name_and_standard_paths(void **state)
 
 static void a_relative_path_becomes_absolute(void **state)
 {
-        const char *const args[] = {"-n", "a", "-c", "my.conf", NULL};
+        const char *const args[] = {"-n", "a", "-c", "my.conf", nullptr};
         char here[200], expected[PATH_SIZE];
         struct run r = parse(args);
 
@@ -88,14 +88,14 @@ static void invalid_argument_is_named(void **state)
                 const char *args[4];
                 const char *says;
         } rows[] = {
-                {{"-n", "a b", NULL}, "'a b'"},
-                {{"-n", "-x", NULL}, "'-x'"},
-                {{"-n", "abcdefghijklmnopqrstuvwxyz0123456789", NULL}, "31 letters"},
-                {{"-c", NULL}, "'-c' requires a value"},
-                {{"-c", "", NULL}, "configuration ''"},
-                {{"--run-dri", "x", NULL}, "unknown option '--run-dri'"},
-                {{"-z", NULL}, "unknown option '-z'"},
-                {{"-f", "web", NULL}, "unexpected argument 'web'"},
+                {{"-n", "a b", nullptr}, "'a b'"},
+                {{"-n", "-x", nullptr}, "'-x'"},
+                {{"-n", "abcdefghijklmnopqrstuvwxyz0123456789", nullptr}, "31 letters"},
+                {{"-c", nullptr}, "'-c' requires a value"},
+                {{"-c", "", nullptr}, "configuration ''"},
+                {{"--run-dri", "x", nullptr}, "unknown option '--run-dri'"},
+                {{"-z", nullptr}, "unknown option '-z'"},
+                {{"-f", "web", nullptr}, "unexpected argument 'web'"},
         };
 
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
@@ -108,7 +108,7 @@ static void invalid_argument_is_named(void **state)
 
 static void help_and_version_are_answered(void **state)
 {
-        const char *const help[] = {"--help", NULL}, *const version[] = {"--version", NULL};
+        const char *const help[] = {"--help", nullptr}, *const version[] = {"--version", nullptr};
         struct run r = parse(help);
 
         assert_int_equal(r.result, OPTIONS_DONE);
@@ -128,5 +128,5 @@ int main(void)
                 cmocka_unit_test(help_and_version_are_answered),
         };
 
-        return cmocka_run_group_tests_name("options", tests, NULL, NULL);
+        return cmocka_run_group_tests_name("options", tests, nullptr, nullptr);
 }

@@ -200,7 +200,7 @@ static void init_makes_a_voter_once(void **state)
         struct persistent_state s;
         char text[STATE_ERROR_SIZE] = "";
         uint64_t boot, again;
-        uint64_t now = (uint64_t)time(NULL);
+        uint64_t now = (uint64_t)time(nullptr);
 
         assert_int_equal(state_init(dir, "beta", false, text), 0);
         assert_int_equal(state_load(dir, &s, text), 0);
@@ -270,7 +270,7 @@ static void unknown_fields_are_skipped_unless_required(void **state)
                 size_t length = n - 10;
                 bytes[8] = (uint8_t)(length >> 8);
                 bytes[9] = (uint8_t)length;
-                crypto_generichash(bytes + n, 16, bytes, n, NULL, 0);
+                crypto_generichash(bytes + n, 16, bytes, n, nullptr, 0);
                 assert_int_equal(file_replace(file(PATH_CLUSTER_STATE), bytes, n + 16, 0600), 0);
                 assert_int_equal(state_load(dir, &back, text), required ? -EBADMSG : 0);
                 if (required)
@@ -308,5 +308,5 @@ int main(void)
                 cmocka_unit_test(init_names_the_directory_that_it_cannot_make),
         };
 
-        return cmocka_run_group_tests_name("state", tests, NULL, NULL);
+        return cmocka_run_group_tests_name("state", tests, nullptr, nullptr);
 }

@@ -80,7 +80,7 @@ static int teardown(void **state)
                 int n = 0;
                 while (children && fscanf(children, "%d", &pid) == 1) {
                         kill(pid, SIGKILL);
-                        waitpid(pid, NULL, 0);
+                        waitpid(pid, nullptr, 0);
                         n++;
                 }
                 if (children)
@@ -109,7 +109,7 @@ static pid_t start(bool foreground, const char *log)
         dup2(fd, STDOUT_FILENO);
         dup2(fd, STDERR_FILENO);
         execl(in_dir("havend"), "havend", "-c", in_dir("script"), "-n", "alpha", "--run-dir", dir,
-              "--state-dir", dir, foreground ? "-f" : NULL, NULL);
+              "--state-dir", dir, foreground ? "-f" : nullptr, nullptr);
         _exit(99);
 }
 
@@ -163,7 +163,7 @@ static bool logged(const char *log, const char *text)
         if (n < 0)
                 return false;
         bytes[n] = '\0';
-        return strstr(bytes, text) != NULL;
+        return strstr(bytes, text) != nullptr;
 }
 
 static bool address_there(const char *text)
@@ -220,7 +220,7 @@ static void the_boot_count_reaches_the_core(void **state)
         assert_int_equal(ended(havend), 0);
         /* lost: counted from the clock, which no peer remembers higher; the state beside it is set aside */
         unlink(in_dir(PATH_BOOT_COUNT));
-        unsigned long long now = (unsigned long long)time(NULL), boot = 0;
+        unsigned long long now = (unsigned long long)time(nullptr), boot = 0;
         havend = start(true, "log");
         const char *at = strstr(expect("core 1 pid "), " boot ");
         assert_non_null(at);
@@ -541,5 +541,5 @@ int main(int argc, char **argv)
         prctl(PR_SET_CHILD_SUBREAPER, 1);
         if (geteuid() == 0 && (unshare(CLONE_NEWNET) == -1 || run("ip link set lo up") != 0))
                 return 1;
-        return cmocka_run_group_tests_name("supervisor", tests, NULL, NULL);
+        return cmocka_run_group_tests_name("supervisor", tests, nullptr, nullptr);
 }

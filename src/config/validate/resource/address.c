@@ -99,7 +99,7 @@ static const char *find_lan_only_setting(const struct config_resource *r)
                : r->address.table                    ? "table"
                : r->address.broadcast.family         ? "broadcast"
                : r->address.announce_interval.us > 0 ? "announce-interval"
-                                                     : NULL;
+                                                     : nullptr;
 }
 
 static void validate_virtual_ip(struct config_tree *t, const struct config_resource *r)
@@ -141,7 +141,7 @@ static const struct config_group *find_conflicting_group(const struct config *c,
                             (o->kind == RESOURCE_ADDRESS || (local && config_groups_share_node(g, og))))
                                 return og;
                 }
-        return NULL;
+        return nullptr;
 }
 
 static void validate_anycast(struct config_tree *t, const struct config *c, const struct config_group *g,

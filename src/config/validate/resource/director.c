@@ -13,7 +13,7 @@ static const struct config_pool *find_pool(const struct config_director *d, cons
         for (size_t i = 0; i < d->pool_count; i++)
                 if (strcmp(d->pool[i].name, name) == 0)
                         return &d->pool[i];
-        return NULL;
+        return nullptr;
 }
 
 static sa_family_t virtual_service_family(const struct config_virtual_service *v)
@@ -114,7 +114,7 @@ static const char *find_unsupported_nft_feature(const struct config_virtual_serv
                : v->one_packet    ? "per-packet scheduling; remove the 'one-packet' setting"
                : v->retriever[0]  ? "the 'persistence-engine' setting; remove it or use backend = ipvs"
                : !known_scheduler ? "this scheduler; set scheduler to rr, wrr, sh or mh"
-                                  : NULL;
+                                  : nullptr;
 }
 
 static void validate_nft_server(struct config_tree *t, const struct config_virtual_service *v,
@@ -257,7 +257,7 @@ static void validate_director(struct config_tree *t, const struct config *c, siz
  * because it would delete the services of the others. */
 static void validate_multiple_directors(struct config_tree *t, const struct config *c)
 {
-        const struct config_resource *first = NULL;
+        const struct config_resource *first = nullptr;
         bool sync = false, sweep = false;
         char place[LOCATION_TEXT_SIZE];
 

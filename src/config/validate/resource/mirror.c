@@ -41,7 +41,7 @@ static const char *find_pattern_mistake(const char *pattern, bool is_first)
                 if (*at == '\\' && !*++at)
                         return "it ends with a backslash; remove the backslash";
         }
-        return NULL;
+        return nullptr;
 }
 
 static void check_exclude_patterns(struct config_tree *t, const struct config_resource *r)

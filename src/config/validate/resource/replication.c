@@ -290,7 +290,7 @@ static const struct config_resource *find_database_started_by(const struct confi
                     config_groups_share_node(g, &c->group[i]))
                         return copy;
         }
-        return NULL;
+        return nullptr;
 }
 
 static void reject_services_starting_database(struct config_tree *t, const struct config *c,
@@ -299,7 +299,7 @@ static void reject_services_starting_database(struct config_tree *t, const struc
         for (size_t i = 0; i < g->resource_count; i++) {
                 const struct config_resource *r = &g->resource[i];
                 const struct config_resource *copy =
-                        r->kind == RESOURCE_SERVICE ? find_database_started_by(c, g, r) : NULL;
+                        r->kind == RESOURCE_SERVICE ? find_database_started_by(c, g, r) : nullptr;
                 if (copy)
                         config_error(t, r->place,
                                      "service %s would start the server that %s %s already manages; remove "
@@ -334,7 +334,7 @@ static const struct config_resource *find_drbd_resource(const struct config_grou
 {
         const struct config_resource *copy = config_replicated_resource(g);
 
-        return copy && copy->kind == RESOURCE_DRBD ? copy : NULL;
+        return copy && copy->kind == RESOURCE_DRBD ? copy : nullptr;
 }
 
 static void validate_drbd_settings(struct config_tree *t, const struct config_resource *r)

@@ -55,7 +55,7 @@ static struct {
 static int spawn_admin_helper(const char *mode, int input, child_exit_fn *on_exit, void *user,
                               struct child **ret_child)
 {
-        char program[PATH_SIZE], *argv[1 + OPTIONS_ARGV_SIZE] = {program}, *environment[2] = {NULL},
+        char program[PATH_SIZE], *argv[1 + OPTIONS_ARGV_SIZE] = {program}, *environment[2] = {nullptr},
                                            journal[64];
         int error = path_find_program("haven-admin", program);
 
@@ -92,7 +92,7 @@ static bool is_node_address(const struct config *c, int self, const struct ip *i
 
 static void on_session_exit(void *user, int status)
 {
-        *(struct child **)user = NULL;
+        *(struct child **)user = nullptr;
 }
 
 static void on_connection(uv_poll_t *poll, int status, int events)
@@ -215,7 +215,7 @@ static void schedule_config_sync_retry(void)
 
 static void on_config_sync_exit(void *user, int status)
 {
-        admin.sync = NULL;
+        admin.sync = nullptr;
         if (status != 0)
                 schedule_config_sync_retry();
 }
@@ -232,7 +232,7 @@ static void start_config_sync_if_due(void)
         if (!admin.sync_wanted || admin.sync || instant_before(instant_now(), admin.sync_at))
                 return;
         admin.sync_wanted = false;
-        if (spawn_admin_helper("sync", -1, on_config_sync_exit, NULL, &admin.sync) != 0)
+        if (spawn_admin_helper("sync", -1, on_config_sync_exit, nullptr, &admin.sync) != 0)
                 schedule_config_sync_retry();
 }
 
@@ -296,7 +296,7 @@ void core_admin_log_reload(struct core *core, const char *changes)
 {
         const size_t shown_max = 4;
         bool has_origin = instant_before(instant_now(), admin.origin_expires);
-        char text[sizeof(((struct view_event *)NULL)->text) - 32];
+        char text[sizeof(((struct view_event *)nullptr)->text) - 32];
         size_t count = 0, shown = 0;
 
         admin.origin_expires = INSTANT_LONG_AGO;
@@ -370,7 +370,7 @@ static bool read_confirm_deadline(const struct core *core, instant *ret_deadline
         if (!admin.has_version ||
             file_read(CORE_RUN_PATH(core, PATH_APPLY_DEADLINE), line, sizeof(line) - 1) <= 0)
                 return false;
-        *ret_deadline = (instant){strtoll(line + strcspn(line, " "), NULL, 10)};
+        *ret_deadline = (instant){strtoll(line + strcspn(line, " "), nullptr, 10)};
         return true;
 }
 
@@ -412,5 +412,5 @@ void core_admin_close(void)
                         child_detach(admin.session[i]);
         if (admin.sync)
                 child_abandon_and_kill(admin.sync, 0);
-        admin.core = NULL;
+        admin.core = nullptr;
 }

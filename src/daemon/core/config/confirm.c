@@ -30,7 +30,7 @@
 static void save_rollback_file(const struct core *core)
 {
         auto_free char *before = config_reparsable_text(core->rollback_config);
-        char *text = NULL;
+        char *text = nullptr;
         int n = asprintf(&text, ROLLBACK_HEADER_FORMAT "%s", core->confirm_deadline.us, core->config->digest,
                          before);
         int error = n < 0 ? -ENOMEM
@@ -54,7 +54,7 @@ static void on_confirm_timeout(uv_timer_t *timer)
 {
         struct core *core = timer->data;
         struct config *before = core->rollback_config;
-        bool fits = core_locks_allow_reload(core, before, NULL);
+        bool fits = core_locks_allow_reload(core, before, nullptr);
         char why[CLUSTER_TEXT_SIZE];
 
         if (engine_refuses_reload(core->engine, before, why, sizeof(why))) {
@@ -63,8 +63,8 @@ static void on_confirm_timeout(uv_timer_t *timer)
                 uv_timer_start(&core->confirm_timer, on_confirm_timeout, 1000, 0);
                 return;
         }
-        core->rollback_config = NULL;
-        struct config *unconfirmed = core_apply_config(core, before, NULL, NULL);
+        core->rollback_config = nullptr;
+        struct config *unconfirmed = core_apply_config(core, before, nullptr, nullptr);
         if (!unconfirmed) {
                 unlink(CORE_RUN_PATH(core, PATH_ROLLBACK_CONFIG));
                 core_log_event(
@@ -117,7 +117,7 @@ int core_confirm_reload(struct core *core)
         if (!core->restart_scheduled)
                 uv_timer_stop(&core->confirm_timer);
         config_free(core->rollback_config);
-        core->rollback_config = NULL;
+        core->rollback_config = nullptr;
         unlink(CORE_RUN_PATH(core, PATH_ROLLBACK_CONFIG));
         core_log_event(core, "config", CODE_RELOAD_CONFIRMED, "", 0, "the reload was confirmed");
         return 0;
@@ -156,24 +156,24 @@ static struct config *load_rollback_config(const struct core *core, instant *ret
         const char *path = CORE_RUN_PATH(core, PATH_ROLLBACK_CONFIG);
         bool good;
         struct config *before = read_rollback_header(core, ret_at)
-                                        ? config_load_lenient(path, on_config_error, NULL, &good)
-                                        : NULL;
+                                        ? config_load_lenient(path, on_config_error, nullptr, &good)
+                                        : nullptr;
 
         if (!before)
-                return NULL;
+                return nullptr;
         text_copy(before->path, sizeof(before->path), core->config->path);
         config_apply_interface_names(before, core->options.node);
-        if (config_can_reload(core->config, before, on_config_error, NULL) &&
-            config_links_equal(core->config, before) && !config_diff_membership(core->config, before, NULL) &&
-            core_renumber_nodes(core, before) == 0)
+        if (config_can_reload(core->config, before, on_config_error, nullptr) &&
+            config_links_equal(core->config, before) &&
+            !config_diff_membership(core->config, before, nullptr) && core_renumber_nodes(core, before) == 0)
                 return before;
         config_free(before);
-        return NULL;
+        return nullptr;
 }
 
 void core_confirm_resume_waiting(struct core *core)
 {
-        struct config *before = NULL;
+        struct config *before = nullptr;
         instant at = INSTANT_NEVER;
 
         if (core->reload_reverted) {

@@ -99,11 +99,11 @@ static void load_in_worker(void *user)
         if (loaded->config && key_load(loaded->config->key_path, &loaded->keys, reason) < 0) {
                 fprintf(to, "%s\n", reason);
                 config_free(loaded->config);
-                loaded->config = NULL;
+                loaded->config = nullptr;
         }
         if (loaded->config && !config_keeps_used_volumes(loaded->config, loader->data_dir, to)) {
                 config_free(loaded->config);
-                loaded->config = NULL;
+                loaded->config = nullptr;
         }
         if (loaded->config) {
                 build_director_plans(loaded);
@@ -122,7 +122,7 @@ static void on_load_done(void *user)
         if (loader->on_read)
                 loader->on_read(loader->user, &f);
         for (size_t i = 0; i < f.plan_count; i++) {
-                c->group[f.plan[i].group].resource[f.plan[i].resource].director->prepared_plan = NULL;
+                c->group[f.plan[i].group].resource[f.plan[i].resource].director->prepared_plan = nullptr;
                 plan_free(&f.plan[i].prebuilt->plan);
                 free(f.plan[i].prebuilt);
         }
@@ -160,7 +160,7 @@ void config_loader_free(struct config_loader *loader)
 {
         if (!loader)
                 return;
-        loader->on_read = NULL;
+        loader->on_read = nullptr;
         if (worker_is_busy(loader->worker))
                 return;
         worker_free(loader->worker);

@@ -41,8 +41,8 @@ struct config_loader;
  *
  * `on_read` is called in the event loop. Its argument `fresh` is valid only during the call. The callback can
  * take ownership of the configuration by setting fresh->config to NULL. */
-[[nodiscard]] int config_loader_new(uv_loop_t *loop, void (*on_read)(void *user, struct loaded_config *fresh), void *user,
-                      struct config_loader **ret_loader);
+[[nodiscard]] int config_loader_new(uv_loop_t *loop, void (*on_read)(void *user, struct loaded_config *fresh),
+                                    void *user, struct config_loader **ret_loader);
 /* Frees the loader, which may be NULL. The `on_read` callback is not called afterwards. If the worker thread
  * is still reading, the loader is deliberately leaked, because waiting for the thread might block forever. */
 void config_loader_free(struct config_loader *loader);

@@ -248,7 +248,7 @@ static struct config *reject_config(struct cluster_settings *settings, const cha
         if (to)
                 fprintf(to, "%s\n", why);
         free(settings);
-        return NULL;
+        return nullptr;
 }
 
 struct config *core_apply_config(struct core *core, struct config *fresh, const span *confirm, FILE *to)
@@ -257,7 +257,7 @@ struct config *core_apply_config(struct core *core, struct config *fresh, const 
         struct config *old = core->config;
 
         if (!settings)
-                return reject_config(NULL, "out of memory", to);
+                return reject_config(nullptr, "out of memory", to);
         core_loop_latency_set_cause(core, "a reload");
         core_build_cluster_settings(fresh, core->self, settings);
         if (cluster_reconfigure(core->cluster, settings) < 0)
@@ -297,7 +297,7 @@ struct config *core_apply_config(struct core *core, struct config *fresh, const 
         core_unfence_reload(core);
         if (core_watch_reload(core) < 0)
                 abort(); /* Out of memory; the next haven-core reads the new file at startup. */
-        core_apply_drains(core, NULL);
+        core_apply_drains(core, nullptr);
         core_problems_resume(core);
         core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_TIME});
         core_saved_config_write(core);
@@ -391,7 +391,7 @@ static const char *apply_node_changes(struct core *core, const struct config *fr
                                       const struct reload_report *r)
 {
         if (!are_node_changes_allowed(core, fresh, confirm, r->to))
-                return NULL;
+                return nullptr;
         if (r->dry_run) {
                 fputs("(changes to other settings are not listed together with a change of nodes)\n", r->to);
                 return "";
@@ -441,7 +441,7 @@ static const char *apply_by_restart(struct core *core, const struct config *fres
                 may = false;
         }
         if (!may)
-                return NULL;
+                return nullptr;
         if (r->dry_run) {
                 fputs(same_links ? "" : "the heartbeat links change\n", to);
                 config_diff(core->config, fresh, to);
@@ -527,7 +527,7 @@ static void build_service_table(const struct director_plan *p, struct lb_table *
         for (size_t i = 0; i < p->service_count; i++) {
                 const struct plan_service *s = &p->service[i];
                 struct virtual_service *to =
-                        s->file == SIZE_MAX ? NULL : lb_table_add_service(ret_table, &s->service);
+                        s->file == SIZE_MAX ? nullptr : lb_table_add_service(ret_table, &s->service);
                 for (size_t k = 0; to && k < s->server_count; k++)
                         if (lb_service_add_server(to, &s->server[k].real) < 0)
                                 abort();
@@ -584,7 +584,7 @@ static struct director *find_director(const struct core *core, int group, const 
         for (size_t i = 0; (d = engine_get_director(core->engine, group, i)); i++)
                 if (strcmp(director_name(d), name) == 0)
                         return d;
-        return NULL;
+        return nullptr;
 }
 
 /* Returns whether any ldirectord configuration file of a load balancer (`director` resource) has changed, and
@@ -601,7 +601,7 @@ static bool core_diff_ldirectord_files(const struct core *core, const struct loa
                 const char *name = g->resource[f->resource].name;
                 const struct prebuilt_plan *made = f->prebuilt;
                 int group = config_find_group(core->config, g->name);
-                struct director *d = group < 0 ? NULL : find_director(core, group, name);
+                struct director *d = group < 0 ? nullptr : find_director(core, group, name);
                 char who[256];
                 snprintf(who, sizeof(who), "group %s, director %s", g->name, name);
                 if (made->error) {
@@ -634,34 +634,34 @@ static const char *validate_and_apply_config(struct core *core, struct loaded_co
             !core_locks_allow_reload(core, fresh->config, r->to) ||
             !are_resource_changes_allowed(core, fresh->config, r->to) ||
             !has_keys_of_all_online_nodes(core, &fresh->keys, r->to))
-                return NULL;
+                return nullptr;
         bool same_links = config_links_equal(core->config, fresh->config);
         if (config_diff_membership(core->config, fresh->config, r->to)) {
                 if (same_links)
                         return apply_node_changes(core, fresh->config, confirm, r);
                 fprintf(r->to,
                         "the list of nodes and the heartbeat links cannot change in the same reload; make one change at a time\n");
-                return NULL;
+                return nullptr;
         }
         if (core_renumber_nodes(core, fresh->config) < 0)
-                return NULL;
+                return nullptr;
         if (!same_links || is_arbiter_change(core, fresh->config))
                 return apply_by_restart(core, fresh->config, confirm, r);
         bool wrong, differs = config_diff(core->config, fresh->config, r->to) != 0;
         differs |= core_diff_ldirectord_files(core, fresh, r->to, &wrong);
         if (r->dry_run)
-                return wrong && !differs ? NULL : "";
-        struct config *old = differs ? core_apply_config(core, fresh->config, &confirm, r->to) : NULL;
+                return wrong && !differs ? nullptr : "";
+        struct config *old = differs ? core_apply_config(core, fresh->config, &confirm, r->to) : nullptr;
         if (differs && !old)
-                return NULL;
+                return nullptr;
         if (!differs) {
                 core_problems_recheck(core);
-                alert_queue_retry_now(core->monitoring->alert_queue, NULL);
+                alert_queue_retry_now(core->monitoring->alert_queue, nullptr);
         }
         bool others = apply_key_changes(core, &fresh->keys, r->to);
         if (!differs)
-                return others ? "no other difference" : wrong ? NULL : no_difference;
-        fresh->config = NULL;
+                return others ? "no other difference" : wrong ? nullptr : no_difference;
+        fresh->config = nullptr;
         fflush(r->to);
         core_admin_log_reload(core, *r->text + strlen(fresh->messages));
         return core_confirm_finish_reload(core, old);
@@ -672,7 +672,7 @@ static void truncate_response(char *text)
 {
         const size_t suffix_size = 64;
         char *end = strlen(text) > RESPONSE_SIZE_MAX ? memrchr(text, '\n', RESPONSE_SIZE_MAX - suffix_size)
-                                                     : NULL;
+                                                     : nullptr;
         size_t more = 0;
 
         if (!end)
@@ -716,7 +716,7 @@ static bool postpone_if_key_mismatch(struct reload_queue *reload, const struct l
         const struct core *core = reload->core;
 
         if (!fresh->config || reload->first->is_retry ||
-            has_keys_of_all_online_nodes(core, &fresh->keys, NULL))
+            has_keys_of_all_online_nodes(core, &fresh->keys, nullptr))
                 return false;
         reload->first->is_retry = true;
         uv_timer_start(&reload->retry_timer, on_retry_timer,
@@ -731,12 +731,12 @@ static json_t *describe_change(const struct core *core, struct config *fresh, co
         return json_pack("{s:s, s:b, s:o, s:o*}", "difference", difference, "changes_arbiter",
                          is_arbiter_change(core, fresh), "resources", changed, "placement",
                          core_renumber_nodes(core, fresh) == 0 ? core_simulate_config(core, fresh, changed)
-                                                               : NULL);
+                                                               : nullptr);
 }
 
 static void complete_dry_run(struct core *core, struct reload_request *request, struct loaded_config *fresh)
 {
-        char *text = NULL;
+        char *text = nullptr;
         size_t size;
         struct reload_report r = {.to = memory_stream_open(&text, &size), .dry_run = true};
 
@@ -759,8 +759,8 @@ static void complete_dry_run(struct core *core, struct reload_request *request, 
 static void complete_reload(struct reload_queue *reload, struct reload_request *request,
                             struct loaded_config *fresh)
 {
-        const char *end = NULL;
-        char *text = NULL, *whole;
+        const char *end = nullptr;
+        char *text = nullptr, *whole;
         size_t size;
         struct reload_report r = {.to = memory_stream_open(&text, &size), .text = &text};
 
@@ -775,7 +775,7 @@ static void complete_reload(struct reload_queue *reload, struct reload_request *
         if (asprintf(&whole, "%s%s", text,
                      end ? end : "the reload was rejected as a whole, so nothing was changed") == -1)
                 abort();
-        core_admin_log_reload(reload->core, NULL);
+        core_admin_log_reload(reload->core, nullptr);
         if (end == no_difference && request->reply)
                 api_reply_mark_unchanged(request->reply);
         finish_request(request, end ? 0 : -EINVAL, whole);
@@ -794,7 +794,7 @@ static void on_config_loaded(void *user, struct loaded_config *fresh)
         /* Check for waiting requests before the response is sent, because the response can make the client's
          * next request arrive at once. If that request finds the queue empty, enqueue_reload() starts to load
          * the configuration for it, and the code below must not start a second load. */
-        bool more = reload->first != NULL;
+        bool more = reload->first != nullptr;
         if (request->dry_run)
                 complete_dry_run(reload->core, request, fresh);
         else

@@ -55,7 +55,7 @@ static bool defines_running_groups(const struct config *c, struct shared_state *
 static struct config *load_saved_config(const struct core *core, const char *path, config_error_fn *report)
 {
         bool good;
-        struct config *saved = config_load_lenient(path, report, NULL, &good);
+        struct config *saved = config_load_lenient(path, report, nullptr, &good);
 
         if (saved)
                 config_apply_interface_names(saved, core->options.node);
@@ -172,7 +172,7 @@ static bool config_lacks_running_data_group(const struct core *core, const char 
                 const struct config_group *g = &before->group[i];
                 if (g->exclusive != EXCLUSIVE_DATA || config_defines_group_resources(core->config, g))
                         continue;
-                const struct assignment *a = first ? document_find_group_const(&s.document, g->id) : NULL;
+                const struct assignment *a = first ? document_find_group_const(&s.document, g->id) : nullptr;
                 lacks |= a ? may_still_run_on_node(&s.document, a, core->config->node[core->self].id)
                            : is_running_locally(shared, g->id);
         }

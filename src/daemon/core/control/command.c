@@ -460,9 +460,9 @@ static const char *format_deferred_response(const struct core *core, const struc
                 group = find_dependent_in_maintenance(core, group);
         else if (request->type != REQUEST_START && request->type != REQUEST_CLEAR &&
                  (request->type != REQUEST_MAINTENANCE || request->on))
-                return NULL;
+                return nullptr;
         if (group < 0 || !core_maintenance_explain(core, group, why, sizeof(why)))
-                return NULL;
+                return nullptr;
         text_format(text, size, "recorded, but not in full effect yet: %s", why);
         return text;
 }

@@ -129,7 +129,7 @@ static enum api_access get_control_rights(void *user, const struct peer_credenti
 static void on_command_refused(void *user, const struct request *r, const char *why)
 {
         struct core *core = user;
-        char what[REQUEST_TEXT_SIZE], text[sizeof(((struct view_event *)NULL)->text)];
+        char what[REQUEST_TEXT_SIZE], text[sizeof(((struct view_event *)nullptr)->text)];
 
         if (r->type == REQUEST_ADMIN || core->exiting)
                 return;
@@ -176,7 +176,7 @@ static void recreate_socket_if_missing(struct core *core, const char *name, stru
         if (lstat(path, &st) == 0 || errno != ENOENT)
                 return;
         api_free(*api);
-        *api = NULL;
+        *api = nullptr;
         int error = open_api_socket(core, path, api == &core->readonly_api);
         if (!error || error != *last_error)
                 log_warning("control socket %s was deleted; recreating it %s%s", path,
@@ -225,5 +225,5 @@ void core_control_socket_close(struct core *core)
                 uv_timer_stop(&core->run_dir_timer);
         api_free(core->api);
         api_free(core->readonly_api);
-        core->api = core->readonly_api = NULL;
+        core->api = core->readonly_api = nullptr;
 }

@@ -112,7 +112,7 @@ static void forward_call_to_data_helper(const struct core *core, int group, stru
 static json_t *execute_local_call(const struct core *core, const struct database_call *call)
 {
         int group = config_find_group(core->config, call->group);
-        const struct replica_view *view = group < 0 ? NULL : engine_get_replica_view(core->engine, group);
+        const struct replica_view *view = group < 0 ? nullptr : engine_get_replica_view(core->engine, group);
 
         if (strcmp(call->node, core->config->node[core->self].name) != 0)
                 return refusal_to_json("the list of nodes has changed; run the command again");
@@ -131,7 +131,7 @@ static json_t *execute_local_call(const struct core *core, const struct database
                 return report_to_json(view, report);
         forward_call_to_data_helper(core, group, view->helper, call->data);
         if (report->call != call->data.id)
-                return NULL;
+                return nullptr;
         return report->refusal[0] ? refusal_to_json(report->refusal) : report_to_json(view, report);
 }
 
@@ -142,7 +142,7 @@ static void finish_command(struct database_command *c, json_t *answer)
         const char *why = json_string_value(json_object_get(answer, "refusal"));
         char text[DATA_TEXT_SIZE];
 
-        commands[c->slot] = NULL;
+        commands[c->slot] = nullptr;
         uv_close((uv_handle_t *)&c->timer, loop_free_handle_data);
         if (!answer) {
                 api_reply_error(
@@ -160,7 +160,7 @@ static void finish_command(struct database_command *c, json_t *answer)
 static void on_timer(uv_timer_t *timer)
 {
         struct database_command *c = timer->data;
-        json_t *answer = c->node == c->core->self ? execute_local_call(c->core, &c->call) : NULL;
+        json_t *answer = c->node == c->core->self ? execute_local_call(c->core, &c->call) : nullptr;
 
         if (answer || instant_reached(instant_now(), c->deadline))
                 finish_command(c, answer);
@@ -207,7 +207,7 @@ void core_database_command(struct core *core, const struct request *r, struct ap
         }
         while (slot < PENDING_DATABASE_CALLS_MAX && commands[slot])
                 slot++;
-        struct database_command *c = slot < PENDING_DATABASE_CALLS_MAX ? calloc(1, sizeof(*c)) : NULL;
+        struct database_command *c = slot < PENDING_DATABASE_CALLS_MAX ? calloc(1, sizeof(*c)) : nullptr;
         if (!c) {
                 api_reply_send(reply, -EBUSY,
                                "too many database commands are running; try again in a moment");
@@ -287,8 +287,7 @@ static void truncate_json_strings(json_t *answer, size_t length)
         const char *key;
         json_t *value;
 
-        json_object_foreach(answer, key, value)
-        {
+        json_object_foreach (answer, key, value) {
                 if (json_is_string(value) && !text_copy(text, length, json_string_value(value)))
                         json_string_set(value, text);
         }
@@ -297,7 +296,7 @@ static void truncate_json_strings(json_t *answer, size_t length)
 bool core_database_write_reply(struct core *core, int node, struct writer *w)
 {
         json_t *answer =
-                unanswered_calls[node].data.id ? execute_local_call(core, &unanswered_calls[node]) : NULL;
+                unanswered_calls[node].data.id ? execute_local_call(core, &unanswered_calls[node]) : nullptr;
         char text[REPLY_SIZE_MAX];
 
         if (!answer)
@@ -322,7 +321,7 @@ void core_database_read_reply(int node, struct reader *r)
         for (size_t i = 0; i < PENDING_DATABASE_CALLS_MAX && !r->failed; i++) {
                 if (!commands[i] || commands[i]->node != node || commands[i]->call.data.id != id)
                         continue;
-                json_t *answer = json_loadb((const char *)reader_get_bytes(r, n), n, 0, NULL);
+                json_t *answer = json_loadb((const char *)reader_get_bytes(r, n), n, 0, nullptr);
                 if (json_is_object(answer))
                         finish_command(commands[i], answer);
                 else

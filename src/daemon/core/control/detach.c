@@ -18,7 +18,7 @@
 static const char *why_resource_needs_havend(const struct config_resource *r)
 {
         if (r->kind == RESOURCE_ADDRESS || core_resource_can_restart_alone(r))
-                return NULL;
+                return nullptr;
         if (r->kind == RESOURCE_DIRECTOR)
                 return "to check its real servers";
         if (resource_type_of(r)->is_address)
@@ -75,7 +75,7 @@ static const char *find_detach_obstacle(const struct core *core)
                 return "a reload is waiting for confirmation; run 'haven confirm' first";
         if (access(CORE_RUN_PATH(core, PATH_APPLY_DEADLINE), F_OK) == 0)
                 return "a change by 'haven apply' is waiting for confirmation; run 'haven confirm' first";
-        return NULL;
+        return nullptr;
 }
 
 static void refuse_detach(struct api_reply *reply, enum api_error code, const char *why)
@@ -92,7 +92,7 @@ void core_detach_command(struct core *core, struct api_reply *reply)
         const char *why = find_detach_obstacle(core);
 
         for (int g = 0; !why && g < (int)core->config->group_count; g++)
-                why = group_prevents_detach(core, g, text, sizeof(text)) ? text : NULL;
+                why = group_prevents_detach(core, g, text, sizeof(text)) ? text : nullptr;
         if (why) {
                 refuse_detach(reply, API_ERROR_NOT_SUPPORTED, why);
                 return;
@@ -108,7 +108,7 @@ void core_detach_update(struct core *core)
 
         if (!reply || d->state == DETACH_REQUESTED)
                 return;
-        core->detach_reply = NULL;
+        core->detach_reply = nullptr;
         if (d->state == DETACH_EXITING)
                 api_reply_send(reply, 0, "detaching");
         else
@@ -141,7 +141,7 @@ const char *core_detach_forbids_fencing(const struct core *core, int node)
 {
         if (!cluster_document(core->cluster)->member[node].detached ||
             !config_fence_only_isolates(core->config, node))
-                return NULL;
+                return nullptr;
         return "the node is detached, and its groups would keep running, because the fence device does not cut the power";
 }
 

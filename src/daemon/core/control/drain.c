@@ -97,7 +97,7 @@ static int compare_by_age(const void *one, const void *two)
 
 void core_apply_drains(struct core *core, const struct alert_record *changed)
 {
-        const struct alert_state *state = core->monitoring ? core->monitoring->alert_state : NULL;
+        const struct alert_state *state = core->monitoring ? core->monitoring->alert_state : nullptr;
         struct drain_command about = {0};
         const struct alert_record *r;
         size_t count = 0;
@@ -111,7 +111,7 @@ void core_apply_drains(struct core *core, const struct alert_record *changed)
                 count += read_record(r, &list[count]) && (!changed || ip_equal(&list[count].ip, &about.ip));
         qsort(list, count, sizeof(*list), compare_by_age);
         for (size_t i = 0; i < count; i++)
-                (void)apply_command(core, &list[i], NULL);
+                (void)apply_command(core, &list[i], nullptr);
         free(list);
 }
 

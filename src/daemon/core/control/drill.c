@@ -68,7 +68,7 @@ void core_drill_view(const struct core *core, const char *group, struct view_dri
         const struct monitoring *mon = core->monitoring;
         const struct alert_record *r =
                 mon ? alert_state_get(mon->alert_state, alert_state_key(ALERT_RECORD_FAILOVER_TEST, group))
-                    : NULL;
+                    : nullptr;
         char name[NAME_SIZE];
         struct reader in;
 
@@ -189,7 +189,7 @@ static void end_drill(struct core *core, const char *text)
         int group = core_group_index(core->config, d->group);
 
         core_missing_files_expect_return(d->group);
-        core->drill = NULL;
+        core->drill = nullptr;
         free(d);
         if (group >= 0)
                 core_set_obstacle(core, group, OBSTACLE_DRILL, false, text);
@@ -263,7 +263,7 @@ static void inject_group_failure(struct core *core, struct failover_drill *d, in
 {
         struct api_reply *reply = d->reply;
 
-        d->reply = NULL;
+        d->reply = nullptr;
         text_copy(d->new_owner, sizeof(d->new_owner), core->config->node[successor].name);
         core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_FAILED,
                                                           .group = (uint8_t)group,

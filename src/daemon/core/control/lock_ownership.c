@@ -27,7 +27,7 @@ struct local_lock *core_locks_find_held(struct lock_server *l, uint32_t id)
         for (size_t i = 0; i < ARRAY_SIZE(l->held); i++)
                 if (l->held[i].id == id)
                         return &l->held[i];
-        return NULL;
+        return nullptr;
 }
 
 bool core_lock_is_revoked(const struct core *core, uint32_t id)
@@ -95,7 +95,7 @@ static void revoke_lock(struct lock_server *l, struct local_lock *lock)
         lock->revoked = true;
         lock->free_at = shared_state_lease_end(l->core->inherited.shared);
         core_status_file_write(l->core);
-        lock->client = NULL;
+        lock->client = nullptr;
         if (c)
                 core_locks_reject_client(c, API_ERROR_LOCK_LOST, "the lock was revoked");
 }
@@ -185,7 +185,7 @@ static void grant_lock(struct lock_server *l, const struct cluster_action *a)
                 lock->client = lock->client->next;
         shared->exclusive_data[g - shared->group] = 0;
         if (!lock->client || !shared_group_mark_held(shared, g, a->epoch)) {
-                lock->client = NULL; /* The client has gone, or the lock cannot be held in this epoch. */
+                lock->client = nullptr; /* The client has gone, or the lock cannot be held in this epoch. */
                 core_locks_post_event(l, lock, CLUSTER_EV_EPOCH_ENDED);
                 return;
         }
@@ -220,7 +220,7 @@ static void begin_lock_release(struct lock_server *l, const struct cluster_actio
         lock->deadline = instant_now();
         if (lock->client) {
                 lock->deadline = instant_add(lock->deadline, span_add(lock->client->grace, span_s(1)));
-                core_locks_send_state(lock->client, "leaving", "node", NULL);
+                core_locks_send_state(lock->client, "leaving", "node", nullptr);
         }
         start_poll_timer(l);
 }

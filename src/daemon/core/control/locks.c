@@ -84,7 +84,7 @@ static void report_whether_lock_is_wanted(struct lock_server *l, const char *nam
 static void close_client(struct lock_client *c)
 {
         struct lock_server *l = c->locks;
-        struct local_lock *lock = c->name[0] ? core_locks_find_held(l, text_hash(c->name)) : NULL;
+        struct local_lock *lock = c->name[0] ? core_locks_find_held(l, text_hash(c->name)) : nullptr;
         char name[DOCUMENT_NAME_SIZE];
 
         LL_DELETE(l->first, c);
@@ -96,9 +96,9 @@ static void close_client(struct lock_client *c)
         if (!name[0] || l->closing)
                 return;
         if (lock && lock->client == c)
-                lock->client = NULL;
+                lock->client = nullptr;
         else
-                lock = NULL;
+                lock = nullptr;
         report_whether_lock_is_wanted(l, name);
         if (lock && !lock->stopping)
                 core_locks_post_event(l, lock, CLUSTER_EV_EPOCH_ENDED);
@@ -120,7 +120,7 @@ static const char *find_command_in_cmdline(char *const *arguments, const char *l
                         return *word;
                 named |= strcmp(*word, lock) == 0;
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Sets `c->description`, for example to "backup.sh, process 4711". This is safe in the event loop, because
@@ -130,7 +130,7 @@ static void describe_client_process(struct lock_client *c)
         char name[32] = "";
 
         (void)proc_read_name(c->pid, name, sizeof(name));
-        auto_free char **arguments = strcmp(name, "haven") == 0 ? proc_read_arguments(c->pid) : NULL;
+        auto_free char **arguments = strcmp(name, "haven") == 0 ? proc_read_arguments(c->pid) : nullptr;
         const char *command = find_command_in_cmdline(arguments, c->name + 1);
         if (command)
                 text_copy(name, sizeof(name), strrchr(command, '/') ? strrchr(command, '/') + 1 : command);
@@ -143,7 +143,7 @@ static void describe_client_process(struct lock_client *c)
 static bool try_reclaim_lock(struct lock_client *c, const char *token)
 {
         struct local_lock *lock = core_locks_find_held(c->locks, text_hash(c->name));
-        unsigned long long n = strtoull(token, NULL, 10);
+        unsigned long long n = strtoull(token, nullptr, 10);
 
         if (!lock || !lock->awaiting_reconnect || lock->revoked ||
             n != ((unsigned long long)lock->epoch.term << 32 | lock->epoch.n))
@@ -153,7 +153,7 @@ static bool try_reclaim_lock(struct lock_client *c, const char *token)
         lock->deadline = lock->stopping ? instant_add(instant_now(), c->grace) : INSTANT_NEVER;
         core_locks_send_granted(c, lock->epoch);
         if (lock->stopping)
-                core_locks_send_state(c, "leaving", "node", NULL);
+                core_locks_send_state(c, "leaving", "node", nullptr);
         return true;
 }
 
@@ -162,7 +162,7 @@ static void on_cgroup_move_done(void *user, int error)
         struct lock_client *c = user;
         char why[160];
 
-        c->move = NULL;
+        c->move = nullptr;
         snprintf(why, sizeof(why), "havend cannot put the command into a cgroup: %s",
                  error == -EOPNOTSUPP ? "havend has no writable cgroup on this node" : strerror(-error));
         json_t *response = error ? api_error_response(API_ERROR_FAILED, why) : json_pack("{s:b}", "ok", 1);
@@ -228,7 +228,7 @@ static void handle_request(struct lock_client *c, const char *line, size_t n)
         const char *name = "", *token = "";
         json_int_t grace = span_to_ms(GRACE_PERIOD_DEFAULT);
         char why[CLUSTER_TEXT_SIZE];
-        json_t *json = json_loadb(line, n, JSON_REJECT_DUPLICATES, NULL);
+        json_t *json = json_loadb(line, n, JSON_REJECT_DUPLICATES, nullptr);
 
         if (!c->name[0] && json_unpack(json, "{s:s !}", "confine", &name) == 0)
                 move_client_to_cgroup(c, name);
@@ -354,7 +354,7 @@ void core_locks_update(struct core *core)
         core_locks_update_turns(core->locks);
         for (struct lock_client *c = core->locks->first; c; c = c->next) {
                 const struct local_lock *lock =
-                        c->name[0] ? core_locks_find_held(core->locks, text_hash(c->name)) : NULL;
+                        c->name[0] ? core_locks_find_held(core->locks, text_hash(c->name)) : nullptr;
                 if (!c->name[0] || (lock && lock->client == c))
                         continue;
                 const char *node = lock_owner_name(core, c->name + 1);
@@ -425,5 +425,5 @@ void core_locks_close(struct core *core)
                 unlink(CORE_RUN_PATH(core, PATH_LOCKS_SOCKET));
         uv_close((uv_handle_t *)l->server, loop_free_handle);
         uv_close((uv_handle_t *)&l->timer, loop_free_handle_data);
-        core->locks = NULL;
+        core->locks = nullptr;
 }

@@ -20,7 +20,7 @@ static const char *find_start_problem(const struct core *core, const struct clus
                         if (groups & 1ULL << g && strcmp(p->node, s->node_name[node]) == 0 &&
                             (!p->group[0] || strcmp(p->group, s->group[g].name) == 0))
                                 return p->cause;
-        return NULL;
+        return nullptr;
 }
 
 const char *core_describe_node_obstacle(const struct core *core, const struct cluster *c,
@@ -48,8 +48,8 @@ const char *core_describe_node_obstacle(const struct core *core, const struct cl
 
 static const char *describe_pin(const struct core *core, const struct cluster_group *g, uint8_t owner)
 {
-        const struct problem *p =
-                core_problems_find(core, &problem_data_outside_source, NULL, core->config->node[owner].name);
+        const struct problem *p = core_problems_find(core, &problem_data_outside_source, nullptr,
+                                                     core->config->node[owner].name);
 
         if (p)
                 return p->cause;
@@ -62,7 +62,7 @@ static const char *describe_pin(const struct core *core, const struct cluster_gr
 static void append_forced_loss(const struct core *core, struct planned_obstacle obstacle, char *text,
                                size_t size)
 {
-        const struct problem *loss = core_problems_find_loss(core, obstacle.pinned, NULL);
+        const struct problem *loss = core_problems_find_loss(core, obstacle.pinned, nullptr);
 
         if (loss)
                 append_formatted(text, size, "; group %s would then lose data: %s", loss->group, loss->cause);
@@ -77,7 +77,7 @@ bool core_describe_outage(const struct core *core, struct planned_obstacle obsta
                 return false;
         uint8_t group = (uint8_t)__builtin_ctzll(obstacle.groups);
         const struct cluster_group *g = &core->settings->group[group];
-        const struct problem *loss = core_problems_find_loss(core, obstacle.pinned, NULL);
+        const struct problem *loss = core_problems_find_loss(core, obstacle.pinned, nullptr);
         bool is_pinned =
                 obstacle.target == core_assignment(core, group)->owner && obstacle.target != NODE_NONE;
         if (is_pinned && loss) {

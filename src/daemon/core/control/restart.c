@@ -198,7 +198,7 @@ static int start_dry_run(struct restart_dry_run *r)
 
 void core_restart_daemon(struct core *core, struct api_reply *reply)
 {
-        struct restart_dry_run *r = core->inherited.program[0] ? calloc(1, sizeof(*r)) : NULL;
+        struct restart_dry_run *r = core->inherited.program[0] ? calloc(1, sizeof(*r)) : nullptr;
 
         if (!r) {
                 api_reply_send(
@@ -255,7 +255,7 @@ static bool can_adopt_group(const struct core *core, char *group)
         if (star)
                 *star = '\0';
         int i = config_find_group(core->config, group);
-        bool same = i >= 0 && core->config->group[i].everywhere == (star != NULL);
+        bool same = i >= 0 && core->config->group[i].everywhere == (star != nullptr);
         if (!same)
                 fprintf(stderr,
                         "group %s runs on this node but %s %s; run 'haven stop --wait %s' first, or undo "
@@ -269,7 +269,7 @@ static bool can_adopt_all_groups(const struct core *core)
 {
         const char *held = getenv(ENV_RUNNING_GROUPS);
         char *group, *rest, *words = strdup(held ? held : "");
-        bool all = words != NULL;
+        bool all = words != nullptr;
 
         rest = words;
         while (all && (group = strsep(&rest, " ")))
@@ -323,7 +323,7 @@ static bool is_running_release_too_old(const struct core *core)
                 return true;
         text_format(program, sizeof(program), "/proc/%d/exe", (int)getppid());
         if (!proc_read_name(getppid(), name, sizeof(name)) || strcmp(name, "haven-core") != 0 ||
-            child_run_tool((char *[]){program, "--version", NULL}, span_s(10), text, sizeof(text)) != 0)
+            child_run_tool((char *[]){program, "--version", nullptr}, span_s(10), text, sizeof(text)) != 0)
                 return false;
         const char *space = strchr(text, ' ');
         return space && strverscmp(space + 1, OLDEST_PEER_RELEASE) < 0;

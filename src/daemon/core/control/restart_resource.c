@@ -76,7 +76,7 @@ static const char *get_failure_message(const struct engine_report *r)
         case ENGINE_STOP_FAILED: return r->text;
         case ENGINE_RELEASED:
         case ENGINE_STOPPED: return "the group was stopped on this node";
-        default: return NULL;
+        default: return nullptr;
         }
 }
 
@@ -87,7 +87,7 @@ void core_restart_resource_on_report(struct core *core, const struct engine_repo
 
         if (!reply || (r->type != ENGINE_RESTARTED && !get_failure_message(r)))
                 return;
-        core->started[r->group].restart = NULL;
+        core->started[r->group].restart = nullptr;
         if (r->type == ENGINE_RESTARTED) {
                 api_reply_send(reply, 0, "restarted");
                 return;

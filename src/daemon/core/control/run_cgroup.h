@@ -22,7 +22,8 @@ struct run_cgroup_request {
 
 /* Starts to move the process into havend's cgroup tree. A worker thread does this, because the kernel can
  * take tens of milliseconds. Returns 0 or a negative errno. */
-[[nodiscard]] int run_cgroup_move(const struct run_cgroup_request *request, struct run_cgroup_move **ret_move);
+[[nodiscard]] int run_cgroup_move(const struct run_cgroup_request *request,
+                                  struct run_cgroup_move **ret_move);
 /* Abandons a pending move of a process into a cgroup, and frees `move`. `on_done` will not be called. */
 void run_cgroup_cancel_move(struct run_cgroup_move *move);
 /* Removes the cgroup into which run_cgroup_move() puts the processes of the group or lock `name`, if that

@@ -200,7 +200,7 @@ static uint64_t build_setup(const struct core *core, struct tcp_setup *ret_setup
 
 static int start_helper(const struct core *core)
 {
-        static char *environment[] = {NULL};
+        static char *environment[] = {nullptr};
         char program[PATH_SIZE];
         struct tcp_setup setup;
         int error = path_find_program("haven-tcp", program);
@@ -220,7 +220,7 @@ static int start_helper(const struct core *core)
                 return input;
         return supervised_start(
                 &tcp.helper,
-                &(struct child_setup){.argv = (char *[]){program, NULL},
+                &(struct child_setup){.argv = (char *[]){program, nullptr},
                                       .environment = environment,
                                       .stdin_fd = input,
                                       .second_extra_fd = tcp.conntrack_fd < 0 ? 0 : tcp.conntrack_fd});
@@ -260,7 +260,7 @@ void core_connections_set_keys(struct core *core, const struct keyring *keys)
         for (size_t i = 0; i < keys->count; i++)
                 crypto_generichash(tcp.keys.key[i].secret, KEY_BYTES, (const uint8_t *)purpose, n,
                                    keys->key[i].secret, KEY_BYTES);
-        tcp.config = NULL;
+        tcp.config = nullptr;
 }
 
 /* --- The state --- */

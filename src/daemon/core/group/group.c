@@ -274,7 +274,7 @@ static const struct config_check *find_check(const struct config *c, uint32_t id
                                 *ret_group = (int)g;
                                 return &c->group[g].check[i];
                         }
-        return NULL;
+        return nullptr;
 }
 
 static void restart_check(struct core *core, const struct config_check *check)
@@ -398,7 +398,7 @@ static const char *find_excuse(struct core *core, int group, const struct config
             !core_check_in_startup_grace(core, group, (int)(check - core->config->group[group].check)) &&
             engine_examine(core->engine, group, result->failing_since))
                 return "haven first runs the health checks of the containers";
-        return NULL;
+        return nullptr;
 }
 
 /* Returns whether the result needs a reaction: the state has changed and is not excused, or the check still fails
@@ -409,7 +409,7 @@ static bool needs_reaction(struct core *core, int group, const struct config_che
         const struct config_group *g = &core->config->group[group];
         uint8_t *excused = &core->started[group].excused_checks, bit = (uint8_t)(1U << (check - g->check));
         bool is_down = result->state == CHECK_STATE_DOWN, was_excused = *excused & bit;
-        const char *excuse = is_down ? find_excuse(core, group, check, result) : NULL;
+        const char *excuse = is_down ? find_excuse(core, group, check, result) : nullptr;
         char text[CLUSTER_TEXT_SIZE];
 
         if (!excuse && is_down && was_excused && result->failures == 0)
@@ -434,7 +434,7 @@ static void report_stall(struct core *core, int group, const struct config_check
 
         text_copy(target.path, sizeof(target.path), check->socket ? check->socket : "");
         engine_set_check_stalled(core->engine, group, (int)(check - core->config->group[group].check),
-                                 is_stalled ? &target : NULL);
+                                 is_stalled ? &target : nullptr);
 }
 
 /* Returns whether the check was down before the group's restart, and has had twice the time that the last start took. */

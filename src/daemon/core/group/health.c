@@ -23,7 +23,7 @@ static const struct config_check *find_node_check(const struct config_node *n, u
         for (size_t i = 0; i < n->check_count; i++)
                 if (n->check[i].id == id)
                         return &n->check[i];
-        return NULL;
+        return nullptr;
 }
 
 /* --- Obstacles --- */
@@ -102,7 +102,7 @@ static void store_obstacle(struct core *core, int group, enum obstacle obstacle,
                 o->has_new_text |= obstacle <= obstacles_find_worst(o->present);
                 o->present = (o->present & ~(1U << obstacle)) | (uint32_t)present << obstacle;
                 free(*stored);
-                *stored = present ? strdup(text) : NULL;
+                *stored = present ? strdup(text) : nullptr;
         }
 }
 
@@ -163,10 +163,10 @@ static const struct problem *find_disqualifying_problem(const struct core *core,
                         continue;
                 return g->everywhere || !core_group_has_node(g, core->self) ||
                                        runs_colocated_group(core, group)
-                               ? NULL
+                               ? nullptr
                                : p;
         }
-        return NULL;
+        return nullptr;
 }
 
 static void update_problem_obstacle(struct core *core, int group)
@@ -174,7 +174,7 @@ static void update_problem_obstacle(struct core *core, int group)
         const struct problem *p = find_disqualifying_problem(core, group);
 
         core_set_obstacle(
-                core, group, OBSTACLE_PROBLEM, p != NULL,
+                core, group, OBSTACLE_PROBLEM, p != nullptr,
                 p ? p->cause
                 : runs_colocated_group(core, group)
                         ? "a problem listed by 'haven health' no longer counts against this node, because the group is already running here"
@@ -186,14 +186,14 @@ static void update_network_obstacle(struct core *core, int group, enum obstacle 
                                     enum problem_effect effect)
 {
         const struct problem_list *list = core_problems_get_list(core);
-        const char *cause = NULL;
+        const char *cause = nullptr;
 
         for (const struct problem *p = list->item; !cause && p < list->item + list->count; p++)
                 if (p->confirmed && p->disqualifies && problem_type_of(p->code)->effect == effect &&
                     strcmp(p->node, core->config->node[core->self].name) == 0 &&
                     strcmp(p->group, core->config->group[group].name) == 0)
                         cause = p->cause;
-        core_set_obstacle(core, group, obstacle, cause != NULL,
+        core_set_obstacle(core, group, obstacle, cause != nullptr,
                           cause ? cause : "the network of this node works again");
 }
 
@@ -203,7 +203,7 @@ static void update_interfaces(struct core *core, int group)
         const char *text =
                 rate_eligibility(core, group).partial != core->started[group].obstacles.reported.partial
                         ? engine_get_interfaces(core->engine, group).text
-                        : NULL;
+                        : nullptr;
 
         if (text && core_has_obstacle(core, group, OBSTACLE_RESOURCE))
                 core_set_obstacle(core, group, OBSTACLE_RESOURCE, true, text);

@@ -139,7 +139,7 @@ void core_keep_update(struct core *core, int group)
         for (const struct config_resource *r = g->resource; is_used && r < g->resource + g->resource_count;
              r++) {
                 struct address *a =
-                        r->kind == RESOURCE_ADDRESS ? engine_get_address(core->engine, group, n++) : NULL;
+                        r->kind == RESOURCE_ADDRESS ? engine_get_address(core->engine, group, n++) : nullptr;
                 if (a && g->policy.keep_connections.us)
                         publish_addresses(core, r, a);
                 if (a)
@@ -212,7 +212,7 @@ static void raise_group_problem(struct core *core, int group, struct problem_sin
 
         for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++) {
                 struct address *a =
-                        r->kind == RESOURCE_ADDRESS ? engine_get_address(core->engine, group, n++) : NULL;
+                        r->kind == RESOURCE_ADDRESS ? engine_get_address(core->engine, group, n++) : nullptr;
                 if (a && find_obstacle(core, group, r, a, text)) {
                         problem_raise(&to, &problem_connections_not_kept,
                                       "a switchover to or from %s resets the connections of %s: %s", to.node,

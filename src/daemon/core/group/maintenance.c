@@ -183,12 +183,12 @@ struct maintenance_reason {
 static struct maintenance_reason read_maintenance_reason(const struct core *core, uint64_t record, span left)
 {
         const struct alert_record *r =
-                core->monitoring ? alert_state_get(core->monitoring->alert_state, record) : NULL;
+                core->monitoring ? alert_state_get(core->monitoring->alert_state, record) : nullptr;
         struct maintenance_reason e = {0};
         char remaining[AGE_TEXT_SIZE] = "";
         struct reader in;
 
-        reader_init(&in, r ? r->bytes : NULL, r ? r->size : 0);
+        reader_init(&in, r ? r->bytes : nullptr, r ? r->size : 0);
         uint8_t version = reader_get_u8(&in);
         reader_get_text(&in, e.who, sizeof(e.who));
         reader_get_text(&in, e.why, sizeof(e.why));

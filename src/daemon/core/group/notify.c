@@ -68,12 +68,12 @@ static const char *group_name_by_id(const struct core *core, uint32_t group)
 {
         int i = core_group_index(core->config, group);
 
-        return i < 0 ? NULL : core->config->group[i].name;
+        return i < 0 ? nullptr : core->config->group[i].name;
 }
 
 static struct notify_state *get_notify_state(struct core *core, uint32_t group)
 {
-        struct notify_state *unused = NULL;
+        struct notify_state *unused = nullptr;
 
         for (size_t i = 0; i < GROUPS_MAX; i++) {
                 struct notify_state *n = &core->notifier->group[i];
@@ -127,7 +127,7 @@ static int spawn_notify_program(struct core *core, int group, struct notify_stat
         const struct config_group *g = &core->config->group[group];
         const uint8_t *at = memchr(g->node, core->self, g->node_count);
         char number[16], text[3][NAME_SIZE + 16], *argv[NOTIFY_ARGUMENTS_MAX + 5];
-        char *environment[] = {CHILD_PATH_VARIABLE, "LANG=C", text[0], text[1], text[2], NULL};
+        char *environment[] = {CHILD_PATH_VARIABLE, "LANG=C", text[0], text[1], text[2], nullptr};
         size_t count = 0;
 
         while (count < NOTIFY_ARGUMENTS_MAX && g->notify[count]) {
@@ -142,7 +142,7 @@ static int spawn_notify_program(struct core *core, int group, struct notify_stat
         argv[count++] = (char *)g->name;
         argv[count++] = (char *)role_names[n->reported_role];
         argv[count++] = number;
-        argv[count] = NULL;
+        argv[count] = nullptr;
         struct child_setup setup = {.loop = core->loop,
                                     .argv = argv,
                                     .environment = environment,
@@ -246,9 +246,9 @@ bool core_notify_is_running(const struct core *core)
 
 static void finish_shutdown(struct core *core)
 {
-        void (*left)(struct core * core) = core->notifier->on_finished;
+        void (*left)(struct core *core) = core->notifier->on_finished;
 
-        core->notifier->on_finished = NULL;
+        core->notifier->on_finished = nullptr;
         uv_timer_stop(&core->notifier->shutdown_timer);
         left(core);
 }
@@ -258,7 +258,7 @@ static void on_program_exit(void *user, int status)
         struct notify_state *n = user;
         struct core *core = n->core;
 
-        n->child = NULL;
+        n->child = nullptr;
         record_result(n, status);
         core_notify_update(core);
         if (core->notifier->on_finished && !core_notify_is_running(core))
@@ -286,7 +286,7 @@ void core_raise_notify_problems(const struct core *core, const struct problem_si
 {
         for (size_t i = 0; core->notifier && i < GROUPS_MAX; i++) {
                 const struct notify_state *n = &core->notifier->group[i];
-                const char *group = n->group ? group_name_by_id(core, n->group) : NULL;
+                const char *group = n->group ? group_name_by_id(core, n->group) : nullptr;
                 if (!group)
                         continue;
                 struct problem_sink about = SINK_FOR(to, "group", group);

@@ -13,10 +13,11 @@ static const struct alert_record *find_attribute_record(const struct core *core,
         const struct alert_record *r =
                 core->monitoring ? alert_state_get(core->monitoring->alert_state,
                                                    alert_state_key(ALERT_RECORD_AGENT_SHARED_DATA, name))
-                                 : NULL;
+                                 : nullptr;
         size_t n = strlen(name) + 1;
 
-        return r && r->size > n && memcmp(r->bytes, name, n) == 0 && r->bytes[r->size - 1] == '\0' ? r : NULL;
+        return r && r->size > n && memcmp(r->bytes, name, n) == 0 && r->bytes[r->size - 1] == '\0' ? r
+                                                                                                   : nullptr;
 }
 
 static int set_attribute(void *user, const char *name, const char *text)
@@ -44,7 +45,7 @@ static const char *get_attribute(void *user, const char *name)
 {
         const struct alert_record *r = find_attribute_record(user, name);
 
-        return r ? (const char *)r->bytes + strlen(name) + 1 : NULL;
+        return r ? (const char *)r->bytes + strlen(name) + 1 : nullptr;
 }
 
 static bool is_replication_pending(void *user, const char *name, int *ret_node)

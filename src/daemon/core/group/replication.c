@@ -48,7 +48,7 @@ static bool has_failover_target(const struct core *core, uint8_t group)
 
         what_if_simulate(core->cluster,
                          &(struct what_if_scenario){.failing = 1ULL << group, .group = CLUSTER_GROUPS_MAX}, p,
-                         NULL);
+                         nullptr);
         return p[group].to != NODE_NONE && p[group].reason != PLACEMENT_DEGRADED_NODE &&
                p[group].reason != PLACEMENT_PARTIAL && p[group].reason != PLACEMENT_NO_NODE_READY;
 }
@@ -87,7 +87,7 @@ void core_replication_update(struct core *core)
                 struct replica_placement placement = get_replica_placement(core, (uint8_t)i);
                 engine_set_replica_placement(core->engine, (int)i, &placement);
                 engine_set_replication(core->engine, (int)i,
-                                       core_group_has_node(g, core->self) ? &instructions : NULL,
+                                       core_group_has_node(g, core->self) ? &instructions : nullptr,
                                        should_stop_server(core, g, &instructions));
         }
 }
@@ -101,7 +101,8 @@ static bool awaits_restart_for_upgrade(const struct core *core, int group,
                 return is->upgrade != DATA_UPGRADE_NONE;
         return is->upgrade == DATA_UPGRADE_DUE && !is->long_write &&
                !is->warning[DATA_WARN_OUTSIDE_SOURCE][0] &&
-               !core_problems_find(core, &problem_data_replay_paused, core->config->group[group].name, NULL);
+               !core_problems_find(core, &problem_data_replay_paused, core->config->group[group].name,
+                                   nullptr);
 }
 
 /* The new obstacle is set before the old one ends, so that the node never seems eligible between them. */
@@ -199,7 +200,7 @@ void core_restore_database_names(struct core *core)
 
 char *core_list_database_names(const struct core *core)
 {
-        char *text = NULL;
+        char *text = nullptr;
         size_t size;
         FILE *to = memory_stream_open(&text, &size);
 
@@ -230,7 +231,7 @@ bool core_validate_database_names(const char *names, const struct config *fresh,
                            *name = strsep(&data, " ");
                 int same = config_find_group(fresh, group);
                 const struct config_resource *r =
-                        same < 0 ? NULL : config_replicated_resource(&fresh->group[same]);
+                        same < 0 ? nullptr : config_replicated_resource(&fresh->group[same]);
 
                 if (!r || !data || strcmp(config_resource_type_name(r->kind), kind) != 0 ||
                     strcmp(config_replicated_path(r), data) != 0 || strcmp(r->name, name) == 0)
@@ -375,7 +376,7 @@ static void update_reader_group_eligibility(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
         int read = g->reads[0] ? config_find_group(core->config, g->reads) : -1;
-        const struct replica_view *v = read < 0 ? NULL : engine_get_replica_view(core->engine, read);
+        const struct replica_view *v = read < 0 ? nullptr : engine_get_replica_view(core->engine, read);
         bool lags = false, is_primary = false;
         char text[NAME_SIZE + 128];
 

@@ -77,6 +77,6 @@ void core_restart_times_load(struct core *core)
         char text[GROUPS_MAX * LINE_SIZE + 1], *rest;
 
         (void)file_read_text(CORE_RUN_PATH(core, PATH_RESTART_TIMES), text, sizeof(text));
-        for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest))
+        for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(nullptr, "\n", &rest))
                 parse_times_line(core, line);
 }

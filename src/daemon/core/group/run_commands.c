@@ -86,7 +86,7 @@ void core_run_commands_close(struct core *core)
         cleanup_close(&core->runs->fd);
         cleanup_close(&core->runs->unlinked_fd);
         uv_close((uv_handle_t *)&core->runs->timer, loop_free_handle_data);
-        core->runs = NULL;
+        core->runs = nullptr;
 }
 
 static bool is_locked(int fd, off_t offset)

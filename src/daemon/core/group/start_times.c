@@ -42,7 +42,7 @@ void core_start_times_load(struct core *core)
         if (core->inherited.shared->core <= 1)
                 return;
         (void)file_read_text(CORE_RUN_PATH(core, PATH_START_TIMES), text, sizeof(text));
-        for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest)) {
+        for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(nullptr, "\n", &rest)) {
                 if (sscanf(line, "%" SCNx32 " %" SCNd64, &id, &at.us) != 2)
                         continue;
                 int g = core_group_index(core->config, id);

@@ -22,7 +22,8 @@ static bool gives_prompt_result(const struct config_check *check)
 
 static const struct replica_view *get_replica_view(const struct core *core, int group)
 {
-        return core->settings->group[group].replicated ? engine_get_replica_view(core->engine, group) : NULL;
+        return core->settings->group[group].replicated ? engine_get_replica_view(core->engine, group)
+                                                       : nullptr;
 }
 
 /* --- On a node that does not run the group --- */

@@ -21,7 +21,7 @@ static const char *format_note_name(const struct core *core, int group, int node
 
 static struct view_wait read_note(struct core *core, int group, int node)
 {
-        char name[NOTE_NAME_SIZE], *reason = NULL;
+        char name[NOTE_NAME_SIZE], *reason = nullptr;
         const char *note = core_attribute_ops.get(core, format_note_name(core, group, node, name));
         long long deadline_ms = note ? strtoll(note, &reason, 10) : -1;
         struct view_wait wait = {.left_us = -1};
@@ -85,7 +85,8 @@ void core_waits_update(struct core *core)
                 if (wait.reason[0] && r->was_waiting)
                         core_announce_wait(core, g, &wait, CODE_WAITING);
                 else if (!wait.reason[0] && read_note(core, g, core->self).reason[0])
-                        (void)core_attribute_ops.put(core, format_note_name(core, g, core->self, name), NULL);
+                        (void)core_attribute_ops.put(core, format_note_name(core, g, core->self, name),
+                                                     nullptr);
                 r->was_waiting = wait.reason[0];
         }
 }

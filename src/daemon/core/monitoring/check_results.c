@@ -86,7 +86,7 @@ void monitoring_publish_check_results(struct monitoring *mon)
         size_t count = 0;
 
         for (size_t i = 0; i <= c->group_count; i++) {
-                const struct config_group *g = i > 0 ? &c->group[i - 1] : NULL;
+                const struct config_group *g = i > 0 ? &c->group[i - 1] : nullptr;
                 for (size_t k = 0;
                      k < (g ? g->check_count : n->check_count) && count < CHECK_RESULT_RECORDS_MAX; k++) {
                         const struct config_check *check = g ? &g->check[k] : &n->check[k];
@@ -116,7 +116,7 @@ static void append_check_json(const struct monitoring *mon, int node, bool onlin
         if (known || !g)
                 json_array_append_new(report,
                                       json_pack("{s:s, s:s?, s:s, s:s, s:I, s:o}", "node", n->name, "group",
-                                                g ? g->name : NULL, "name", check->name, "state",
+                                                g ? g->name : nullptr, "name", check->name, "state",
                                                 known ? state : "unknown", "age_us", (json_int_t)age, "text",
                                                 view_json_string(known ? r.text : no_result)));
 }
@@ -133,7 +133,7 @@ json_t *monitoring_remote_checks_json(const struct monitoring *mon)
                         continue;
                 bool online = !core_is_offline(core, node, instant_now());
                 for (size_t k = 0; k < n->check_count; k++)
-                        append_check_json(mon, node, online, NULL, &n->check[k], report);
+                        append_check_json(mon, node, online, nullptr, &n->check[k], report);
                 for (const struct config_group *g = c->group; online && g < c->group + c->group_count; g++)
                         for (size_t k = 0; k < g->check_count; k++)
                                 append_check_json(mon, node, online, g, &g->check[k], report);

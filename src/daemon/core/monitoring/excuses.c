@@ -104,7 +104,7 @@ static struct maintenance find_maintenance(const struct core *core, int group, i
                                            const struct problem *p)
 {
         const struct document *d = cluster_document(core->cluster);
-        const struct assignment *a = group >= 0 ? core_assignment(core, group) : NULL;
+        const struct assignment *a = group >= 0 ? core_assignment(core, group) : nullptr;
         bool is_mode = problem_type_of(p->code)->excuse == EXCUSE_OWN_DURATION;
 
         if (a && a->maintenance.on &&

@@ -155,7 +155,7 @@ static const struct watch_suppression *find_suppression(const struct monitoring 
                     !instant_reached(instant_now(), m->until) && covers(mon, m, p))
                         return m;
         }
-        return NULL;
+        return nullptr;
 }
 
 bool monitoring_covers_incident(const struct monitoring *mon, const struct watch_suppression *mark)
@@ -252,7 +252,7 @@ static void notify_event(struct monitoring *mon, const struct problem *identity,
                 is_awaited |= n.event == ALERT_RESOLVED && config_alert_is_pager(a);
                 if (gets_event && types & n.event && alert_matches_subject(a, n.subject) &&
                     (!silenced || is_awaited) && !(i.state.flapping && types & ALERT_FLAPPING))
-                        alert_queue_put(mon->alert_queue, k, n, NULL);
+                        alert_queue_put(mon->alert_queue, k, n, nullptr);
         }
 }
 
@@ -277,7 +277,7 @@ static void notify_singular_event(struct monitoring *mon, struct problem identit
                 if (!(config_alert_get_types(a) & n.event) || !alert_matches_subject(a, n.subject) ||
                     a->unacknowledged.us > 0)
                         continue;
-                alert_queue_put(mon->alert_queue, k, n, NULL);
+                alert_queue_put(mon->alert_queue, k, n, nullptr);
                 i.state.notify_state[k].notified = config_alert_is_pager(a);
                 i.state.notify_state[k].notified_at = wall_now();
                 has_paged |= config_alert_is_pager(a);
@@ -299,7 +299,7 @@ static void notify_group_followers(struct monitoring *mon, const struct notifica
         for (int k = 0; k < (int)c->alert_count; k++)
                 if (config_alert_follows_groups(&c->alert[k]) &&
                     alert_matches_subject(&c->alert[k], n->subject))
-                        alert_queue_put(mon->alert_queue, k, *n, NULL);
+                        alert_queue_put(mon->alert_queue, k, *n, nullptr);
 }
 
 void monitoring_notify_problem(struct monitoring *mon, const struct problem *p, struct notification n)
@@ -314,7 +314,7 @@ static struct problem identify_event(const struct core *core, const char *kind, 
 {
         struct problem p = {.severity = SEVERITY_REDUNDANCY_LOST, .since_us = wall_now().us};
         int g = text_starts_with(kind, "node-") ? -1 : config_find_group(core->config, subject);
-        const struct assignment *a = g >= 0 ? core_assignment(core, g) : NULL;
+        const struct assignment *a = g >= 0 ? core_assignment(core, g) : nullptr;
 
         text_copy(p.code, sizeof(p.code),
                   g >= 0                            ? problem_group_failed.code
@@ -719,7 +719,7 @@ static const struct problem *find_problem(const struct survey *s, uint64_t key)
         for (size_t k = 0; k < s->list->count; k++)
                 if (s->key[k] == key)
                         return &s->list->item[k];
-        return NULL;
+        return nullptr;
 }
 
 /* A singular event has no problem of its own, so it lasts while its subject has one that is as severe. */
@@ -847,7 +847,7 @@ void monitoring_update_incidents(struct monitoring *mon, enum alert_queue_role r
 
         if (mon->core->config->alert_count > 0)
                 put_announcer(mon);
-        s.key = role == ALERT_QUEUE_STANDBY ? NULL : calloc(s.list->count + 1, sizeof(*s.key));
+        s.key = role == ALERT_QUEUE_STANDBY ? nullptr : calloc(s.list->count + 1, sizeof(*s.key));
         if (!s.key) {
                 alert_queue_hold(mon->alert_queue, false);
                 return;

@@ -111,7 +111,7 @@ struct notification monitoring_describe_problem(const struct problem *p, unsigne
         else if (type == ALERT_UP)
                 text_format(n.summary, sizeof(n.summary), "%s %s", is_node ? p->node : place,
                             is_node ? "is online again" : "has recovered");
-        else if (named || (p->node[0] ? strstr(p->cause, p->node) != NULL : !p->group[0]))
+        else if (named || (p->node[0] ? strstr(p->cause, p->node) != nullptr : !p->group[0]))
                 text_format(n.summary, sizeof(n.summary), "%.*s", clause, p->cause);
         else
                 text_format(n.summary, sizeof(n.summary), "%s: %.*s", place, clause, p->cause);
@@ -244,7 +244,7 @@ span monitoring_problem_clear_delay(const struct core *core, const struct proble
 {
         const struct problem_list *list = core_problems_get_list(core);
         int node = config_find_node(core->config, p->node), group = config_find_group(core->config, p->group);
-        const struct assignment *a = group >= 0 ? core_assignment(core, group) : NULL;
+        const struct assignment *a = group >= 0 ? core_assignment(core, group) : nullptr;
 
         for (size_t i = 0; i < list->count; i++)
                 if (problem_compare(&list->item[i], p) == 0 || hides_problem(&list->item[i], p))
@@ -297,7 +297,7 @@ void monitoring_announce_problems(struct monitoring *mon, enum alert_queue_role 
                 const struct problem cause =
                         core_problems_get_list(mon->core)->item[p.caused_by ? (size_t)p.caused_by - 1 : i];
                 if (p.confirmed)
-                        announce_problem(mon, &p, p.caused_by ? &cause : NULL);
+                        announce_problem(mon, &p, p.caused_by ? &cause : nullptr);
         }
         /* A node without a leader sees too little of the cluster to know that a problem has ended. */
         if (role == ALERT_QUEUE_LEADER)

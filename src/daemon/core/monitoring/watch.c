@@ -118,7 +118,7 @@ static int compare_with_id(const void *key, const void *entry)
 
 static const struct watch_check_id *find_check_id(const struct monitoring *mon, uint32_t id)
 {
-        return mon->id ? bsearch(&id, mon->id, mon->id_count, sizeof(*mon->id), compare_with_id) : NULL;
+        return mon->id ? bsearch(&id, mon->id, mon->id_count, sizeof(*mon->id), compare_with_id) : nullptr;
 }
 
 /* --- Deciding on notifications --- */
@@ -300,7 +300,7 @@ void core_watch_on_check_result(struct core *core, uint32_t id, const struct che
                                                          [CHECK_STATE_UP] = WATCH_TARGET_UP,
                                                          [CHECK_STATE_DOWN] = WATCH_TARGET_DOWN};
         struct monitoring *mon = core->monitoring;
-        const struct watch_check_id *k = mon ? find_check_id(mon, id) : NULL;
+        const struct watch_check_id *k = mon ? find_check_id(mon, id) : nullptr;
         struct watch_time time = monitoring_now();
         char text[WATCH_TARGET_TEXT_SIZE + 96];
 
@@ -545,7 +545,7 @@ int core_watch_reload(struct core *core)
                 return -ENOMEM;
         watches_inherit_state(fresh, before);
         mon->watches = fresh;
-        mon->id = NULL;
+        mon->id = nullptr;
         int error = build_check_ids(mon);
         alert_queue_reload(mon->alert_queue, core->config, core->self);
         resolve_removed_services(mon, before);
@@ -569,7 +569,7 @@ void core_watch_close(struct core *core)
 
         if (!mon)
                 return;
-        core->monitoring = NULL;
+        core->monitoring = nullptr;
         if (mon->test) {
                 delivery_abort(mon->test);
                 api_reply_send(mon->test_reply, -ECANCELED, "havend is stopping");

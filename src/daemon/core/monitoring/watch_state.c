@@ -254,7 +254,7 @@ static bool encode_if_outdated(struct monitoring *mon)
 static void finish_write(struct alert_state_file *f)
 {
         free(f->bytes);
-        f->bytes = NULL;
+        f->bytes = nullptr;
         if (f->error && f->error != f->logged_error)
                 log_error(
                         "cannot write %s: %s; its contents are kept in memory only; check that the directory is writable and has free space",

@@ -29,7 +29,7 @@ static bool is_more_severe(const struct watch_target *t, const struct watch_targ
 static void fill_watch_status(const struct monitoring *mon, int watch, struct view_watch *v)
 {
         const struct config_watch *c = &mon->core->config->watch[watch];
-        const struct watch_target *oldest = NULL;
+        const struct watch_target *oldest = nullptr;
         struct watch_time time = monitoring_now();
         struct watch_summary summary;
         char age[SPAN_TEXT_SIZE], rest[48] = "";
@@ -251,7 +251,7 @@ static void on_test_done(void *user, enum delivery_result end, const char *why, 
 {
         struct monitoring *mon = user;
 
-        mon->test = NULL;
+        mon->test = nullptr;
         /* After a success, `why` names the mail recipients that were refused. */
         api_reply_send(mon->test_reply, end == DELIVERY_SUCCEEDED && !why[0] ? 0 : -EIO,
                        why[0] ? why : "delivered");

@@ -187,8 +187,9 @@ static void update_expected_vip_holders(struct core *core, int group, instant no
 
         for (size_t i = 0; i < g->resource_count; i++) {
                 const struct config_resource *r = &g->resource[i];
-                struct address *a =
-                        r->kind == RESOURCE_ADDRESS ? engine_get_address(core->engine, group, index++) : NULL;
+                struct address *a = r->kind == RESOURCE_ADDRESS
+                                            ? engine_get_address(core->engine, group, index++)
+                                            : nullptr;
                 if (!a)
                         continue;
                 if (index == 1 && bit)
@@ -199,7 +200,7 @@ static void update_expected_vip_holders(struct core *core, int group, instant no
                 int link = holder == HOLDER_PEER ? find_link_on_interface(core, address_device(a),
                                                                           config_as_address(r)->ip.family)
                                                  : -1;
-                const struct ip *peer = link >= 0 ? config_link_local_ip(core->config, link, owner) : NULL;
+                const struct ip *peer = link >= 0 ? config_link_local_ip(core->config, link, owner) : nullptr;
                 if (peer)
                         role.peer = *peer;
                 else if (holder == HOLDER_PEER)
@@ -392,7 +393,7 @@ void core_raise_address_problems(struct core *core, const struct problem_sink *t
         for (int g = 0; g < (int)core->config->group_count; g++) {
                 update_expected_vip_holders(core, g, to->now, &faults);
                 report_provider_holder(core, g);
-                groups |= (uint64_t)(engine_get_address(core->engine, g, 0) != NULL) << g;
+                groups |= (uint64_t)(engine_get_address(core->engine, g, 0) != nullptr) << g;
         }
         for (size_t i = 0; i < faults.count; i++)
                 raise_interface_fault(core, to, &faults.item[i]);

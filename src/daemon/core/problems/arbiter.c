@@ -44,7 +44,7 @@ static void on_reply(void *user, const struct ping_result *result)
         t->remedy =
                 result->replied
                         ? "look for congestion on the route to the target, or replace it in 'arbiter ping' with a host that replies faster"
-                        : NULL;
+                        : nullptr;
         if (!result->replied)
                 readiness_record_failure(&t->check, instant_now(), &problem_ping_target_unreachable,
                                          "%s does not answer ICMP echo requests", ip);

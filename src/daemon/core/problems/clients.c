@@ -30,7 +30,7 @@ static bool is_plain_virtual_ip(const struct config_resource *r)
 
 uint16_t core_check_tcp_port(const struct config_check *check)
 {
-        const char *start = check->type == CHECK_HTTP ? strstr(check->http.url, "://") : NULL;
+        const char *start = check->type == CHECK_HTTP ? strstr(check->http.url, "://") : nullptr;
         char host[256];
         uint16_t port;
 
@@ -65,7 +65,7 @@ static const struct ip *find_silent_address(const struct core *core, const struc
                     is_link_silent(core, link, instant_now()))
                         return own;
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Returns 1 if a director of the group reaches a real server, 0 if all have failed a check, and otherwise -1. */
@@ -139,12 +139,13 @@ void core_clients_extend_request(const struct core *core, int group, const json_
                 count[r->address.ip.family == AF_INET6] += r->address.prefix < 8 * ip_size(&r->address.ip);
                 json_object_set_new(
                         networks, NETWORK_KEY(r),
-                        json_pack("{s:b, s:b}", "is_silent", find_silent_address(core, r) != NULL, "is_lost",
+                        json_pack("{s:b, s:b}", "is_silent", find_silent_address(core, r) != nullptr,
+                                  "is_lost",
                                   json_get_bool(json_object_get(history, NETWORK_KEY(r)), "is_lost")));
         }
         json_object_set_new(request, "networks", networks);
         json_object_set_new(request, "ports", list_configured_ports(g));
-        json_object_set_new(request, "servers", servers < 0 ? NULL : json_boolean(servers));
+        json_object_set_new(request, "servers", servers < 0 ? nullptr : json_boolean(servers));
         json_object_set_new(request, "is_router", json_boolean(count[0] > 1 || count[1] > 1));
 }
 
@@ -204,12 +205,11 @@ static const char *find_true(json_t *object)
         const char *key;
         json_t *value;
 
-        json_object_foreach(object, key, value)
-        {
+        json_object_foreach (object, key, value) {
                 if (json_is_true(value))
                         return key;
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Finds out whether this node is the reason why a heartbeat link in the network of the virtual IP is down. */
@@ -230,8 +230,7 @@ static void evaluate_interface(const struct survey *s, const struct config_resou
                                 "outage");
                 return;
         }
-        json_object_foreach(s->peers, node, peer)
-        {
+        json_object_foreach (s->peers, node, peer) {
                 const char *host = find_true(json_object_get(get_view(peer, s->key), "hosts"));
                 if (host && json_is_false(json_object_get(hosts, host)) && !find_true(hosts))
                         add_finding(s, &problem_interface_unusable, PATH_FORMAT("interface %s", device),
@@ -251,8 +250,7 @@ static struct answers count_answers(const struct survey *s, const char *port)
         const char *node;
         json_t *peer;
 
-        json_object_foreach(s->peers, node, peer)
-        {
+        json_object_foreach (s->peers, node, peer) {
                 const json_t *view = get_view(peer, s->key),
                              *answer = json_object_get(json_object_get(view, "ports"), port);
                 if (!answer || !json_has_string(view, "owner", s->self) || has_network_problem(s->core, node))
@@ -271,8 +269,7 @@ static bool is_admitted(const struct survey *s, const char *port, bool inbound, 
         const char *node;
         json_t *peer;
 
-        json_object_foreach(s->peers, node, peer)
-        {
+        json_object_foreach (s->peers, node, peer) {
                 const json_t *admitted = json_object_get(
                         inbound ? peer : json_object_get(s->reply, "description"), "admitted");
                 if (json_object_get(json_object_get(admitted, inbound ? s->self : node), port) == wanted)
@@ -313,8 +310,7 @@ static void evaluate_ports_as_owner(const struct survey *s)
         const char *port;
 
         json_object_del(s->history, "left");
-        json_object_foreach(json_object_get(s->own, "ports"), port, answer)
-        {
+        json_object_foreach (json_object_get(s->own, "ports"), port, answer) {
                 struct answers count = count_answers(s, port);
                 if (!json_is_true(answer) || count.yes + count.no == 0)
                         continue;
@@ -328,8 +324,7 @@ static void evaluate_ports_as_owner(const struct survey *s)
                         json_object_set_new(lost, port, json_boolean(traffic && count.rechecked == count.no));
         }
         json_object_set_new(s->own, "is_lost", json_boolean(json_object_size(lost) > 0));
-        json_object_foreach(lost, port, answer)
-        {
+        json_object_foreach (lost, port, answer) {
                 if (json_is_true(answer))
                         report_lost_port(s, port, !is_any_reached || json_object_get(configured, port),
                                          traffic);
@@ -344,8 +339,7 @@ static void evaluate_ports_as_standby(const struct survey *s)
                *answer;
         const char *port;
 
-        json_object_foreach(json_object_get(s->own, "ports"), port, answer)
-        {
+        json_object_foreach (json_object_get(s->own, "ports"), port, answer) {
                 if (json_is_true(answer) && json_get_integer(known, port) == NEVER_REACHED)
                         json_object_set_new(known, port, json_integer(REACHED_ELSEWHERE));
         }
@@ -371,8 +365,7 @@ static void evaluate_director(const struct survey *s)
         const char *node;
         json_t *peer;
 
-        json_object_foreach(s->peers, node, peer)
-        {
+        json_object_foreach (s->peers, node, peer) {
                 if (json_is_false(s->own) && json_is_true(get_view(peer, s->key)))
                         add_finding(s, &problem_director_cut_off, PATH_FORMAT("group %s", s->key),
                                     "all real servers fail their checks from %s, but not from %s", s->self,
@@ -424,8 +417,7 @@ bool core_clients_list_unverified(const struct core *core, const json_t *reply, 
         size_t used = 0;
         const char *port;
 
-        json_object_foreach(ports, port, unused)
-        {
+        json_object_foreach (ports, port, unused) {
                 used += text_format(text + used, size - used, "%s%s", used ? ", " : "TCP port ", port);
         }
         return used > 0;

@@ -415,7 +415,7 @@ static const char *remedy_for_failed_check(enum probe_reason reason)
                 return "renew or correct the server's certificate and TLS configuration, or correct the check's TLS settings with 'haven edit'";
         if (reason == REASON_NAME_NOT_FOUND || reason == REASON_LOOKUP_TIMEOUT)
                 return "repair the name servers or the DNS record, or correct the name in the check's settings with 'haven edit'";
-        return NULL;
+        return nullptr;
 }
 
 static void raise_failed_check_problems(const struct core *core, int group, const struct problem_sink *to)

@@ -90,16 +90,16 @@ static json_t *last_stop_to_json(const struct core *core, int group, const struc
         size_t index = (size_t)(r - core->config->group[group].resource);
 
         if (index >= engine_resource_count(core->engine, group))
-                return NULL;
+                return nullptr;
         struct engine_resource_view view = engine_get_resource_view(core->engine, group, index);
         /* A program that is being restarted, as for a volume, has not opened its journal yet. */
         if (core_group_running_node(core, group, instant_now()) == core->self &&
             strcmp(view.state, "started") != 0)
-                return NULL;
+                return nullptr;
         return view.stop_ended_us && strcmp(view.name, r->name) == 0
                        ? json_pack("{s:I, s:I}", "began_us", (json_int_t)view.stop_began_us, "ended_us",
                                    (json_int_t)view.stop_ended_us)
-                       : NULL;
+                       : nullptr;
 }
 
 /* Returns NULL unless the resource is a program. */
@@ -194,7 +194,7 @@ static json_t *same_paths_to_json(const struct core *core, int group)
         const struct config_group *g = &core->config->group[group];
         json_t *same = g->same                       ? inspect_request_strings(g->same)
                        : config_group_has_compose(g) ? json_array()
-                                                     : NULL;
+                                                     : nullptr;
 
         compose_add_same_paths(core->engine, group, same);
         return same;
@@ -229,7 +229,7 @@ static json_t *group_to_json(const struct core *core, int group, instant now)
 static json_t *node_address_to_json(const struct config *c, int node)
 {
         const struct config_node *n = &c->node[node];
-        const struct ip *found = n->address_count > 0 ? &n->address[0] : NULL;
+        const struct ip *found = n->address_count > 0 ? &n->address[0] : nullptr;
         char text[IP_TEXT_SIZE];
 
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
@@ -237,7 +237,7 @@ static json_t *node_address_to_json(const struct config *c, int node)
                         for (size_t i = 0; r->kind == RESOURCE_ADDRESS && i < n->address_count; i++)
                                 if (ip_same_network(&n->address[i], &r->address.ip, r->address.prefix))
                                         found = &n->address[i];
-        return found && !ip_is_link_local(found) ? json_string(ip_format(found, text)) : NULL;
+        return found && !ip_is_link_local(found) ? json_string(ip_format(found, text)) : nullptr;
 }
 
 /* Appends the node's addresses on the heartbeat links. */
@@ -267,9 +267,9 @@ static json_t *peer_to_json(const struct core *core, int node, const uint8_t *de
         }
         return shares ? json_pack("{s:o*, s:o, s:o*, s:b}", "address", node_address_to_json(c, node), "links",
                                   append_link_addresses(json_array(), c, node), "description",
-                                  description ? json_string((const char *)description) : NULL, "has_scripts",
-                                  runs_scripts)
-                      : NULL;
+                                  description ? json_string((const char *)description) : nullptr,
+                                  "has_scripts", runs_scripts)
+                      : nullptr;
 }
 
 static void add_addresses(json_t *request, const struct config *c)
@@ -381,7 +381,7 @@ void core_inspection_close(struct core *core)
 
         if (!in)
                 return;
-        core->inspector = NULL;
+        core->inspector = nullptr;
         if (in->child) {
                 child_abandon_and_kill(in->child, 0);
                 cleanup_close(&in->reply_fd);
@@ -422,8 +422,7 @@ static bool describes_old_release(const json_t *description)
 
         if (release[0])
                 return strverscmp(release, OLDEST_PEER_RELEASE) < 0;
-        json_object_foreach(groups, name, group)
-        {
+        json_object_foreach (groups, name, group) {
                 if (json_object_get(group, "config") ||
                     (json_object_get(group, "packages") && !json_object_get(group, "versions")))
                         return true;
@@ -436,7 +435,7 @@ static void on_peer_described(struct core *core, int node)
         size_t size;
         const uint8_t *text = transfer_peer_report(core->inspector->descriptions, node, instant_now(),
                                                    DESCRIPTION_MAX_AGE, &size);
-        json_auto_t *description = text ? json_loadb((const char *)text, size, 0, NULL) : NULL;
+        json_auto_t *description = text ? json_loadb((const char *)text, size, 0, nullptr) : nullptr;
 
         repeat_soon(core->inspector, span_s(1));
         core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_PEER_DESCRIBED,
@@ -457,7 +456,7 @@ void core_inspection_read(struct core *core, int node, struct reader *r)
 
 static void publish_description(struct inspector *in, const json_t *description)
 {
-        char *text = json_dumps(description, JSON_COMPACT | JSON_SORT_KEYS), *copy = NULL;
+        char *text = json_dumps(description, JSON_COMPACT | JSON_SORT_KEYS), *copy = nullptr;
 
         if (text && strlen(text) <= TRANSFER_BYTES_MAX &&
             !(in->description && strcmp(in->description, text) == 0))
@@ -513,8 +512,8 @@ static void accept_reply(struct inspector *in, json_t *reply)
 
 json_t *core_inspection_take_reply(int *fd, int status)
 {
-        FILE *from = status == 0 && lseek(*fd, 0, SEEK_SET) == 0 ? fdopen(*fd, "r") : NULL;
-        json_t *reply = from ? json_loadf(from, 0, NULL) : NULL;
+        FILE *from = status == 0 && lseek(*fd, 0, SEEK_SET) == 0 ? fdopen(*fd, "r") : nullptr;
+        json_t *reply = from ? json_loadf(from, 0, nullptr) : nullptr;
 
         if (from) {
                 fclose(from);
@@ -531,14 +530,14 @@ static void on_inspection_exit(void *user, int status)
         json_t *reply = core_inspection_take_reply(&in->reply_fd, status);
         char text[CHILD_STATUS_TEXT_SIZE];
 
-        in->child = NULL;
+        in->child = nullptr;
         if (reply) {
                 core_clients_evaluate(core, in->history, reply);
                 accept_reply(in, reply);
                 return;
         }
         json_decref(in->reply);
-        in->reply = NULL;
+        in->reply = nullptr;
         readiness_record_failure(&in->readiness, instant_now(), &problem_inspection_failed,
                                  "haven-inspect has failed: %s", child_status_format(status, text));
 }
@@ -551,7 +550,7 @@ int core_inspection_start_helper(struct core *core, const json_t *request,
         char program[PATH_SIZE];
         const char *bus = secure_getenv(SYSTEMD_BUS_VARIABLE);
         char variable[PATH_SIZE],
-                *environment[] = {CHILD_PATH_VARIABLE, "LC_ALL=C", bus ? variable : NULL, NULL};
+                *environment[] = {CHILD_PATH_VARIABLE, "LC_ALL=C", bus ? variable : nullptr, nullptr};
         int error = text ? path_find_program("haven-inspect", program) : -ENOMEM;
 
         if (bus)
@@ -563,7 +562,7 @@ int core_inspection_start_helper(struct core *core, const json_t *request,
         if (*ret_reply_fd == -1)
                 return -errno;
         error = child_start(&(struct child_setup){.loop = core->loop,
-                                                  .argv = (char *[]){program, NULL},
+                                                  .argv = (char *[]){program, nullptr},
                                                   .environment = environment,
                                                   .stdin_fd = input,
                                                   .extra_fd = *ret_reply_fd,

@@ -20,8 +20,8 @@ void core_inspection_read(struct core *core, int node, struct reader *r);
 /* Starts haven-inspect. `on_exit` passes the descriptor to core_inspection_take_reply(). Returns 0 or a negative
  * errno. */
 [[nodiscard]] int core_inspection_start_helper(struct core *core, const json_t *request,
-                                 void (*on_exit)(void *core, int status), struct child **ret_child,
-                                 int *ret_reply_fd);
+                                               void (*on_exit)(void *core, int status),
+                                               struct child **ret_child, int *ret_reply_fd);
 /* Closes the descriptor. Returns the reply, or NULL if haven-inspect has failed. */
 json_t *core_inspection_take_reply(int *fd, int status);
 /* Returns the latest reply of haven-inspect, or NULL. */

@@ -189,7 +189,7 @@ bool core_missing_files_describe(const struct core *core, uint64_t groups, int n
 {
         for (; groups && files.online >> node & 1; groups &= groups - 1) {
                 int group = __builtin_ctzll(groups), owner = find_owner(core, group);
-                const char *path = NULL;
+                const char *path = nullptr;
                 if (verify_node(core, group, node, &path) == VERIFICATION_PASSED)
                         continue;
                 struct comparison c =
@@ -276,7 +276,7 @@ void core_missing_files_reset_peer(const struct core *core, int node)
                 return;
         transfer_reset_peer(files.transfer, node);
         json_decref(files.report[node]);
-        files.report[node] = NULL;
+        files.report[node] = nullptr;
         files.takes_part[node] = false;
 }
 
@@ -303,11 +303,11 @@ void core_missing_files_read(struct core *core, int node, struct reader *r)
         files.takes_part[node] = true;
         const uint8_t *text = transfer_read(files.transfer, node, now, r)
                                       ? transfer_peer_report(files.transfer, node, now, span_s(1), &size)
-                                      : NULL;
+                                      : nullptr;
         if (!text)
                 return;
         files.scan_at = INSTANT_LONG_AGO;
-        store_report(core, node, json_loadb((const char *)text, size, 0, NULL));
+        store_report(core, node, json_loadb((const char *)text, size, 0, nullptr));
 }
 
 static void on_scan_exit(void *user, int status)
@@ -315,9 +315,9 @@ static void on_scan_exit(void *user, int status)
         struct core *core = user;
         json_auto_t *report = core_inspection_take_reply(&files.reply_fd, status);
         bool is_new = json_object_get(report, "asked") && !json_equal(report, files.report[core->self]);
-        char *text = is_new ? json_dumps(report, JSON_COMPACT) : NULL;
+        char *text = is_new ? json_dumps(report, JSON_COMPACT) : nullptr;
 
-        files.child = NULL;
+        files.child = nullptr;
         if (!text || strlen(text) > TRANSFER_BYTES_MAX) {
                 free(text);
                 return;

@@ -60,7 +60,7 @@ void core_problems_close(struct core *core)
 
         if (!p)
                 return;
-        core->problems = NULL;
+        core->problems = nullptr;
         core_inspection_close(core);
         core_missing_files_close();
         problem_table_free(p->table);
@@ -230,7 +230,7 @@ const struct problem *core_problems_find(const struct core *core, const struct p
                 if (problem_is(p, type) && (!group || strcmp(p->group, group) == 0) &&
                     (!node || strcmp(p->node, node) == 0))
                         return p;
-        return NULL;
+        return nullptr;
 }
 
 const struct problem *core_problems_find_loss(const struct core *core, uint64_t groups, char *const *accepted)
@@ -243,7 +243,7 @@ const struct problem *core_problems_find_loss(const struct core *core, uint64_t 
                     !(p->severity == SEVERITY_WARNING && problem_is_accepted(accepted, p->code, p->object)))
                         return p;
         }
-        return NULL;
+        return nullptr;
 }
 
 static const char *overall_health_name(const struct problem_collector *p)

@@ -21,7 +21,7 @@ static struct standby_checks {
 
 struct ip core_check_target(const struct config_check *check)
 {
-        const char *start = check->type == CHECK_HTTP ? strstr(check->http.url, "://") : NULL;
+        const char *start = check->type == CHECK_HTTP ? strstr(check->http.url, "://") : nullptr;
         char host[IP_TEXT_SIZE + 16];
         struct ip ip = {0};
         uint16_t port;

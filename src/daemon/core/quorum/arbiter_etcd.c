@@ -82,7 +82,7 @@ static int start_helper(struct etcd_arbiter *etcd)
 {
         const struct config_arbiter *a = &etcd->core->config->arbiter;
         size_t endpoints = 0, n = 0;
-        char *environment[] = {NULL};
+        char *environment[] = {nullptr};
 
         while (a->endpoint[endpoints])
                 endpoints++;

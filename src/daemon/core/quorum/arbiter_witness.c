@@ -345,7 +345,7 @@ void core_arbiter_witness_close(struct core *core)
                 return;
         for (int i = 0; i < 2; i++)
                 if (core->witness->open[i])
-                        uv_close((uv_handle_t *)&core->witness->udp[i], NULL);
+                        uv_close((uv_handle_t *)&core->witness->udp[i], nullptr);
         cipher_wipe(&core->witness->cipher);
         cipher_wipe(&core->witness->second_cipher);
 }

@@ -72,8 +72,9 @@ static int spawn_helper(struct core *core)
 {
         char *mark = (char *)CORE_RUN_PATH(core, PILL_MARKER_FILE);
         char program[PATH_SIZE], nodes[8], self[8];
-        char *argv[] = {program, core->pill_device, (char *)core->config->cluster, nodes, self, mark, NULL};
-        char *environment[] = {NULL};
+        char *argv[] = {program, core->pill_device, (char *)core->config->cluster, nodes, self, mark,
+                        nullptr};
+        char *environment[] = {nullptr};
         const struct child_setup setup = {
                 .argv = argv, .environment = environment, .stdin_fd = core->inherited.shared_fd};
         int error = path_find_program("haven-pill", program);

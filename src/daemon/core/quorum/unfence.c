@@ -61,7 +61,7 @@ void core_unfence_close(struct core *core)
         if (core->unfence)
                 unfencer_free(core->unfence->unfencer);
         free(core->unfence);
-        core->unfence = NULL;
+        core->unfence = nullptr;
 }
 
 /* --- Conditions for unfencing --- */
@@ -129,7 +129,7 @@ static const char *find_unfence_obstacle(const struct core *core, enum unfencer_
                 return "it has no quorum";
         if (unfencing_might_lock_out_owner(core))
                 return "its configuration differs from that of a node that runs a group with exclusive = data";
-        return NULL;
+        return nullptr;
 }
 
 /* --- Reports to the cluster state machine --- */
@@ -209,12 +209,12 @@ void core_unfence_recheck_access(struct core *core, int group)
 const char *core_unfence_forbids_fencing(const struct core *core, int node)
 {
         if (cluster_get_arbiter_type(core->cluster) != CLUSTER_ARBITER_WEAK)
-                return NULL;
+                return nullptr;
         if (config_fences_storage_only(core->config, node))
                 return "storage fencing is not safe while an even number of nodes vote without arbiter witness, disk or etcd";
         if (!unfencer_has_access(core->unfence->unfencer))
                 return "this node has no access to the storage itself, so it fences no other node";
-        return NULL;
+        return nullptr;
 }
 
 void core_unfence_raise_problems(struct core *core, const struct problem_sink *to)

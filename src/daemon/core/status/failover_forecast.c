@@ -265,7 +265,7 @@ static void forecast_all_groups(const struct core *core, instant now,
                 what_if_simulate(
                         core->cluster,
                         &(struct what_if_scenario){.lost = 1ULL << node, .group = CLUSTER_GROUPS_MAX}, to,
-                        NULL);
+                        nullptr);
                 for (int g = 0; g < count; g++)
                         if (f[g].active == node)
                                 forecast_group_failover(core, g, &to[g], now, &f[g]);
@@ -335,7 +335,7 @@ static void list_unverified_conditions(const struct core *core, int group, uint8
                         add_unverified_condition(forecast, "the device", "fence", f->name);
         }
         for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++) {
-                const char *what = NULL;
+                const char *what = nullptr;
                 char ports[VIEW_UNVERIFIED_TEXT_SIZE / 2];
                 if (r->kind == RESOURCE_FILESYSTEM)
                         what = storage_health_untestable_parts(c, g, r);
@@ -358,9 +358,9 @@ static void describe_loss(const struct core *core, int group, struct view_failov
 {
         const struct config_group *g = &core->config->group[group];
         const struct problem *p =
-                core_problems_find_loss(core, core->settings->group[group].with | 1ULL << group, NULL);
+                core_problems_find_loss(core, core->settings->group[group].with | 1ULL << group, nullptr);
 
-        forecast->switchover_loses = p != NULL;
+        forecast->switchover_loses = p != nullptr;
         if (p)
                 text_copy(forecast->loss, sizeof(forecast->loss), p->cause);
         for (const struct config_resource *r = g->resource; !p && r < g->resource + g->resource_count; r++)

@@ -27,7 +27,7 @@ static struct group_failover_stats *find_group_stats(const struct core *core, ui
         for (size_t i = 0; t && i < t->count; i++)
                 if (t->group[i].group == id)
                         return &t->group[i];
-        return NULL;
+        return nullptr;
 }
 
 static void forget_removed_groups(struct failover_stats *stats, const struct config *config)
@@ -89,7 +89,7 @@ void core_failover_stats_update(struct core *core)
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct assignment *a = document_find_group_hinted(d, core->config->group[i].id, i);
                 struct group_failover_stats *g =
-                        a && !core->config->group[i].everywhere ? find_or_add_group_stats(core, a) : NULL;
+                        a && !core->config->group[i].everywhere ? find_or_add_group_stats(core, a) : nullptr;
                 if (!g)
                         continue;
                 if (!epoch_equal(a->epoch, g->epoch))
@@ -110,5 +110,5 @@ void core_failover_stats_view(const struct core *core, uint32_t group, struct vi
 void core_failover_stats_close(struct core *core)
 {
         free(core->failover_stats);
-        core->failover_stats = NULL;
+        core->failover_stats = nullptr;
 }

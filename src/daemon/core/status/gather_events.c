@@ -73,7 +73,7 @@ struct event_timeline {
         struct timeline_entry {
                 struct view_event event;
                 int node;
-        } * entry;
+        } *entry;
 };
 
 /* A local client's `haven events --all`. Only one can run at a time. */
@@ -198,7 +198,7 @@ static void merge_reply_events(struct events_request *request, int node)
         int count = 0;
 
         for (char *line; count < request->count && (line = strsep(&rest, "\n"));) {
-                json_auto_t *json = json_loads(line, 0, NULL);
+                json_auto_t *json = json_loads(line, 0, nullptr);
                 struct timeline_entry *entry = &request->timeline.entry[request->timeline.n];
                 if (json && view_event_from_json(json, &entry->event) == 0) {
                         entry->node = node;
@@ -273,7 +273,7 @@ static void send_merged_events(struct events_request *request)
         for (size_t i = 0; i < config->node_count; i++)
                 if ((int)i != request->core->self && config->node[i].name[0] && !request->answer[i].complete)
                         json_array_append_new(silent, json_string(config->node[i].name));
-        request->core->event_collector->request = NULL;
+        request->core->event_collector->request = nullptr;
         api_reply_events(request->reply, events, silent);
         uv_close((uv_handle_t *)&request->timer, on_closed);
 }
@@ -436,5 +436,5 @@ void core_event_collector_close(struct core *core)
         for (int i = 0; i < NODES_MAX; i++)
                 free(collector->outgoing[i].text);
         free(collector);
-        core->event_collector = NULL;
+        core->event_collector = nullptr;
 }

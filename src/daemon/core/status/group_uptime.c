@@ -109,7 +109,7 @@ static bool has_epoch(const struct view_event *e, const char *epoch)
         /* Older releases of haven wrote events without a `code`, and had the epoch only in the message
          * text. */
         snprintf(text, sizeof(text), "(epoch %s)", epoch);
-        return strstr(e->text, text) != NULL;
+        return strstr(e->text, text) != nullptr;
 }
 
 static void on_journal_event(void *user, const struct view_event *e)

@@ -87,7 +87,7 @@ static json_t *configured_server_json(const struct director *d, size_t service, 
         const struct plan_server *s = &director_get_plan(d)->service[service].server[server];
         const struct real_server *is_wanted = lb_service_find_server(wanted, &s->real.ip, s->real.port);
         const struct real_server *is =
-                actual ? lb_service_find_server(actual, &s->real.ip, s->real.port) : NULL;
+                actual ? lb_service_find_server(actual, &s->real.ip, s->real.port) : nullptr;
         const struct real_server *to_be = is_wanted ? is_wanted : &s->real;
         json_t *json = server_json(to_be, is, director_counts_bytes(d));
 
@@ -126,7 +126,7 @@ static json_t *service_json(const struct director *d, size_t i, const struct lb_
                 json_array_append_new(servers, configured_server_json(d, i, j, &wanted, is));
         if (p->has_fallback) {
                 const struct real_server *f = &p->fallback;
-                const struct real_server *on = is ? lb_service_find_server(is, &f->ip, f->port) : NULL;
+                const struct real_server *on = is ? lb_service_find_server(is, &f->ip, f->port) : nullptr;
                 json_t *fallback = server_json(f, on, director_counts_bytes(d));
                 set_json_string(fallback, "state", farm_is_service_up(farm, i) ? "waiting" : "serving");
                 json_object_set_new(json, "fallback", fallback);

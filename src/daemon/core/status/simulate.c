@@ -74,7 +74,7 @@ static json_t *list_unreplicated_paths(const struct core *core, const char *grou
                 if (problem_is(&list->item[i], &problem_state_not_replicated) &&
                     strcmp(list->item[i].group, group) == 0)
                         json_array_append_new(paths, view_json_string(strchrnul(list->item[i].object, '/')));
-        return json_array_size(paths) > 0 ? json_incref(paths) : NULL;
+        return json_array_size(paths) > 0 ? json_incref(paths) : nullptr;
 }
 
 static json_t *moves_to_json(const struct core *core, const struct placement *to, uint64_t lost, bool quorum)
@@ -93,7 +93,7 @@ static json_t *moves_to_json(const struct core *core, const struct placement *to
                                 json_pack("{s:s, s:s, s:s, s:s, s:o*}", "group", group->name, "from",
                                           node_name_or_empty(core, from), "to",
                                           node_name_or_empty(core, node), "why", why, "leaves_behind",
-                                          node == NODE_NONE ? NULL
+                                          node == NODE_NONE ? nullptr
                                                             : list_unreplicated_paths(core, group->name)));
         }
         return moves;
@@ -131,7 +131,7 @@ static json_t *simulate_node_outage(const struct core *core, uint8_t node, bool 
         bool quorum = !lost || core_has_quorum_without(core, node, instant_now());
         struct placement to[CLUSTER_GROUPS_MAX];
 
-        what_if_simulate(core->cluster, &what, to, NULL);
+        what_if_simulate(core->cluster, &what, to, nullptr);
         json_t *json = scenario_to_json(lost ? "loss" : "standby", "", node_name_or_empty(core, node), quorum,
                                         moves_to_json(core, to, what.lost, quorum));
         return lost ? json
@@ -235,9 +235,9 @@ static json_t *describe_loss(const struct core *core, const struct config *fresh
         uint8_t owner = old < 0 ? NODE_NONE : group_owner(core, old);
 
         if (owner == NODE_NONE || !node[0] || strcmp(node, core->config->node[owner].name) == 0)
-                return NULL;
+                return nullptr;
         const struct problem *p = core_problems_find_loss(core, 1ULL << old, fresh->accept);
-        return p ? view_json_string(p->cause) : NULL;
+        return p ? view_json_string(p->cause) : nullptr;
 }
 
 json_t *core_simulate_config(const struct core *core, const struct config *fresh, const json_t *changed)
@@ -252,7 +252,7 @@ json_t *core_simulate_config(const struct core *core, const struct config *fresh
                 replaced |= json_object_get(changed, s->group[g].name) ? 1ULL << g : 0;
         cluster_preview_settings(core->cluster, s, replaced, c);
         what_if_simulate(c, &(struct what_if_scenario){.group = CLUSTER_GROUPS_MAX, .is_planned = true}, to,
-                         NULL);
+                         nullptr);
         json_t *groups = json_object();
         for (uint8_t g = 0; g < s->group_count; g++) {
                 const char *name = s->group[g].name,
@@ -279,7 +279,7 @@ static uint64_t groups_stopped_by_failure(const struct core *core, uint64_t lost
         const char *why;
 
         *ret_next = 0;
-        what_if_simulate(core->cluster, &what, to, NULL);
+        what_if_simulate(core->cluster, &what, to, nullptr);
         for (int g = 0; g < (int)core->config->group_count; g++) {
                 uint8_t from = group_owner(core, g), next = predict_target_node(core, to, g, lost, &why);
                 bool wanted =

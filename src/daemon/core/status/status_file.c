@@ -32,9 +32,9 @@ struct status_file_writer {
 /* Maps the status file into memory. Returns NULL on failure. */
 static struct status_file *map_status_file(int fd)
 {
-        void *map = mmap(NULL, sizeof(struct status_file), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+        void *map = mmap(nullptr, sizeof(struct status_file), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
 
-        return map == MAP_FAILED ? NULL : map;
+        return map == MAP_FAILED ? nullptr : map;
 }
 
 /* Reuses the status file of the previous haven-core, so that programs that have mapped it keep receiving
@@ -46,7 +46,7 @@ static int reuse_status_file(const char *path, struct status_file_writer *w)
 
         if (fd == -1 || fstat(fd, &st) == -1)
                 return -errno;
-        struct status_file *file = st.st_size == sizeof(*file) ? map_status_file(fd) : NULL;
+        struct status_file *file = st.st_size == sizeof(*file) ? map_status_file(fd) : nullptr;
         if (!file)
                 return -EBADMSG;
         if (file->magic != STATUS_FILE_MAGIC || file->group_size != sizeof(struct status_file_group)) {
@@ -72,7 +72,7 @@ static int create_status_file(const char *path, struct status_file_writer *w)
         int error = -posix_fallocate(w->fd, 0, sizeof(struct status_file));
         if (!error && fchmod(w->fd, 0644) == -1)
                 error = -errno;
-        w->mapping = error ? NULL : map_status_file(w->fd);
+        w->mapping = error ? nullptr : map_status_file(w->fd);
         if (!w->mapping) {
                 error = error ? error : -ENOMEM;
         } else {
@@ -222,7 +222,7 @@ void core_status_file_write(struct core *core)
         atomic_store(&w->mapping->until_us,
                      instant_sub(cluster_get_shared_state(core->cluster)->lease_end, margin).us);
         if (differs)
-                futimens(w->fd, NULL); /* Wakes the readers that wait with inotify. */
+                futimens(w->fd, nullptr); /* Wakes the readers that wait with inotify. */
 }
 
 void core_status_file_keepalive(struct core *core, instant due)
@@ -241,10 +241,10 @@ void core_status_file_close(struct core *core, bool nothing_held)
         if (nothing_held) {
                 atomic_store(&w->mapping->awake_until_us, 0);
                 atomic_store(&w->mapping->until_us, 0);
-                futimens(w->fd, NULL);
+                futimens(w->fd, nullptr);
         }
         munmap(w->mapping, sizeof(*w->mapping));
         close(w->fd);
         free(w);
-        core->status_file = NULL;
+        core->status_file = nullptr;
 }

@@ -43,7 +43,7 @@ bool maria_clone_read_position(const struct data_settings *s, struct gtid_set *r
                 return false;
         text[strcspn(text, "\r\n")] = '\0';
         char *tab = strrchr(text, '\t'); /* The fields are file, offset and GTIDs. */
-        return tab != NULL && gtid_set_parse(tab + 1, ret_position);
+        return tab != nullptr && gtid_set_parse(tab + 1, ret_position);
 }
 
 bool maria_clone_may_have_duplicates(const struct data_settings *s)
@@ -59,8 +59,9 @@ struct transfer_tools {
 
 static bool find_transfer_tools(struct data_context *d, struct transfer_tools *h)
 {
-        static const char *const stream[] = {"mbstream", NULL}, *const backup[] = {"mariabackup",
-                                                                                   "mariadb-backup", NULL};
+        static const char *const stream[] = {"mbstream", nullptr}, *const backup[] = {"mariabackup",
+                                                                                      "mariadb-backup",
+                                                                                      nullptr};
         char why[DATA_TEXT_SIZE];
 
         text_format(h->program, sizeof(h->program), "%s/haven-data-copy", data_program_directory());
@@ -81,8 +82,8 @@ static enum data_step_result start_clone_receiver(struct data_context *d)
         char *argv[] = {
                 h.program,  "receive",        (char *)data_node_address(&d->settings.node[d->settings.self]),
                 port,       d->settings.data, (char *)old_data_policy,
-                h.mbstream, h.mariabackup,    NULL};
-        char *environment[] = {h.secret, NULL};
+                h.mbstream, h.mariabackup,    nullptr};
+        char *environment[] = {h.secret, nullptr};
 
         if (!find_transfer_tools(d, &h) || !maria_preserve_old_data(d))
                 return DATA_STEP_FAILED;
@@ -113,11 +114,11 @@ static const char *describe_job_failure(const char *message, char line[static DA
         static const char *const signs[] = {"mbstream: ", "FATAL ERROR: ", "[ERROR] ",
                                             "Failed to ", "Error: ",       "error: "};
         size_t n = strlen(copy_last_line(message, line));
-        const char *at = NULL;
+        const char *at = nullptr;
 
-        for (size_t i = 0; i < ARRAY_SIZE(signs) && at == NULL; i++)
+        for (size_t i = 0; i < ARRAY_SIZE(signs) && at == nullptr; i++)
                 at = strstr(message, signs[i]);
-        if (at != NULL && strstr(line, " failed ") != NULL)
+        if (at != nullptr && strstr(line, " failed ") != nullptr)
                 text_format(line + n, DATA_TEXT_SIZE - n, ": %.*s", (int)strcspn(at, "\n"), at);
         return line;
 }
@@ -146,10 +147,10 @@ static bool read_clone_position(struct data_context *d)
                 return false;
         text[strcspn(text, "\r\n")] = '\0';
         char *at = strchr(text, '\t'), *gtids = strrchr(text, '\t');
-        if (at == NULL || strcspn(text, "'\\") < (size_t)(at - text))
+        if (at == nullptr || strcspn(text, "'\\") < (size_t)(at - text))
                 return false;
         *at = '\0';
-        m->clone_end.at = strtoull(at + 1, NULL, 10);
+        m->clone_end.at = strtoull(at + 1, nullptr, 10);
         gtid_set_parse(gtids + 1, &m->clone_end.position);
         return text_copy(m->clone_end.file, sizeof(m->clone_end.file), text);
 }
@@ -315,7 +316,7 @@ static char *checkpoint_option(const struct maria_engine *m)
         bool is_repeated =
                 m->next_clone_send != 0 && data_now_ms() < m->next_clone_send + REPEATED_REQUEST_MS;
 
-        return is_repeated ? "--loose-innodb-log-checkpoint-now" : NULL;
+        return is_repeated ? "--loose-innodb-log-checkpoint-now" : nullptr;
 }
 
 void maria_serve_clone_requests(struct data_context *d)
@@ -327,7 +328,7 @@ void maria_serve_clone_requests(struct data_context *d)
 
         if (data_job_is_running(d))
                 return;
-        if (d->job.name != NULL) {
+        if (d->job.name != nullptr) {
                 if (d->job.status != 0)
                         log_send_failure(d, describe_job_failure(d->job.output_tail, line));
                 /* Wait before sending another copy. A replica requests a copy by holding a user lock, and
@@ -358,8 +359,8 @@ void maria_serve_clone_requests(struct data_context *d)
                         socket,
                         user,
                         checkpoint_option(m),
-                        NULL};
-        char *environment[] = {h.secret, NULL};
+                        nullptr};
+        char *environment[] = {h.secret, nullptr};
         (void)data_job_start(d, "copy", argv, environment);
 }
 
@@ -371,7 +372,7 @@ bool maria_accept_restored_data(struct data_context *d)
                 char text[1024] = "";
 
                 if (file_read(PATH_FORMAT("%s/%s", d->settings.data, files[i]), text, sizeof(text) - 1) > 0 &&
-                    strstr(text, "full-backuped") != NULL)
+                    strstr(text, "full-backuped") != nullptr)
                         return data_fail(
                                 d, "the backup in %s is not prepared; run 'mariadb-backup --prepare' on it",
                                 d->settings.data);

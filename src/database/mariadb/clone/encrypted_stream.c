@@ -68,7 +68,7 @@ bool maria_stream_init_receiver(struct maria_stream *s, int fd, const char *secr
                crypto_secretstream_xchacha20poly1305_init_pull(&s->state, greeting, key) == 0 &&
                crypto_secretstream_xchacha20poly1305_pull(&s->state, ret_first, &n, &tag, sealed,
                                                           (size_t)(greeting + sizeof(greeting) - sealed),
-                                                          NULL, 0) == 0;
+                                                          nullptr, 0) == 0;
 }
 
 bool maria_stream_send(struct maria_stream *s, const void *bytes, size_t n, bool last)
@@ -76,7 +76,7 @@ bool maria_stream_send(struct maria_stream *s, const void *bytes, size_t n, bool
         uint8_t message[4 + ENCRYPTED_CHUNK_SIZE];
         unsigned long long sealed = 0;
 
-        crypto_secretstream_xchacha20poly1305_push(&s->state, message + 4, &sealed, bytes, n, NULL, 0,
+        crypto_secretstream_xchacha20poly1305_push(&s->state, message + 4, &sealed, bytes, n, nullptr, 0,
                                                    last ? crypto_secretstream_xchacha20poly1305_TAG_FINAL
                                                         : 0);
         for (unsigned i = 0; i < 4; i++)
@@ -100,7 +100,7 @@ bool maria_stream_receive(struct maria_stream *s, uint8_t bytes[static STREAM_CH
         if (io_recv_all(s->fd, message, sealed) < 0)
                 return false;
         errno = EBADMSG;
-        if (crypto_secretstream_xchacha20poly1305_pull(&s->state, bytes, &n, &tag, message, sealed, NULL,
+        if (crypto_secretstream_xchacha20poly1305_pull(&s->state, bytes, &n, &tag, message, sealed, nullptr,
                                                        0) != 0)
                 return false;
         *ret_n = (size_t)n;

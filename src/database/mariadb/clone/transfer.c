@@ -63,7 +63,7 @@ static const char *consume_secret_from_env(void)
         static char secret[128];
         const char *given = getenv("HAVEN_COPY");
 
-        if (given == NULL || !text_copy(secret, sizeof(secret), given) || secret[0] == '\0')
+        if (given == nullptr || !text_copy(secret, sizeof(secret), given) || secret[0] == '\0')
                 exit_with_error(
                         "haven-data-copy is an internal program of haven-data; do not run it directly");
         unsetenv("HAVEN_COPY");
@@ -133,7 +133,7 @@ static int connect_to_receiver(const char *address, const char *port)
 {
         struct ip to;
         uint16_t number = parse_address(address, port, &to);
-        int fd = socket_connect_tcp(NULL, &to, number, span_s(5));
+        int fd = socket_connect_tcp(nullptr, &to, number, span_s(5));
 
         if (fd < 0)
                 exit_with_error(
@@ -228,7 +228,7 @@ static void accept_and_send_hello(int listening, struct pending_connection *c)
         int enough = STREAM_GREETING_SIZE;
 
         cleanup_close(&c->fd);
-        c->fd = accept4(listening, NULL, NULL, SOCK_CLOEXEC);
+        c->fd = accept4(listening, nullptr, nullptr, SOCK_CLOEXEC);
         if (c->fd == -1)
                 return;
         maria_stream_make_hello(c->hello);
@@ -244,19 +244,19 @@ static void accept_primary_connection(int listening, const char *secret, struct 
 {
         static struct pending_connection callers[PENDING_CONNECTIONS_MAX];
         struct pollfd fds[PENDING_CONNECTIONS_MAX + 1] = {{.fd = listening, .events = POLLIN}};
-        struct pending_connection *owner = NULL;
+        struct pending_connection *owner = nullptr;
         uint8_t size[STREAM_FIRST_MESSAGE_SIZE] = {0};
         size_t calls = 0;
 
         for (size_t i = 0; i < PENDING_CONNECTIONS_MAX; i++)
                 callers[i].fd = -1;
-        while (owner == NULL) {
+        while (owner == nullptr) {
                 for (size_t i = 0; i < PENDING_CONNECTIONS_MAX; i++)
                         fds[i + 1] = (struct pollfd){.fd = callers[i].fd, .events = POLLIN};
                 if (poll(fds, ARRAY_SIZE(fds), ACCEPT_TIMEOUT_MS) <= 0)
                         exit_with_error(
                                 "the primary did not connect to this replica to send the data; check the network and the firewall between the nodes");
-                for (size_t i = 0; i < PENDING_CONNECTIONS_MAX && owner == NULL; i++) {
+                for (size_t i = 0; i < PENDING_CONNECTIONS_MAX && owner == nullptr; i++) {
                         if (fds[i + 1].revents == 0)
                                 continue;
                         if (maria_stream_init_receiver(s, callers[i].fd, secret, callers[i].hello, size))
@@ -264,7 +264,7 @@ static void accept_primary_connection(int listening, const char *secret, struct 
                         else
                                 cleanup_close(&callers[i].fd);
                 }
-                if (owner == NULL && fds[0].revents != 0)
+                if (owner == nullptr && fds[0].revents != 0)
                         accept_and_send_hello(listening, &callers[calls++ % PENDING_CONNECTIONS_MAX]);
         }
         for (struct pending_connection *c = callers; c < callers + PENDING_CONNECTIONS_MAX; c++)
@@ -371,7 +371,7 @@ static unsigned parse_version(const char *text, const char *before, char release
         const char *at = strstr(text, before);
         unsigned major = 0, minor = 0;
 
-        if (at == NULL || sscanf(at + strlen(before), "%u.%u", &major, &minor) != 2)
+        if (at == nullptr || sscanf(at + strlen(before), "%u.%u", &major, &minor) != 2)
                 return 0;
         at += strlen(before);
         text_format(release, 32, "%.*s", (int)strspn(at, "0123456789."), at);
@@ -392,7 +392,7 @@ static unsigned read_backup_version(const char *directory, char release[static 3
 static unsigned query_program_version(char *program, char release[static 32])
 {
         /* Some releases print the version to stderr. */
-        char *ask[] = {"/bin/sh", "-c", "exec \"$0\" --version 2>&1", program, NULL};
+        char *ask[] = {"/bin/sh", "-c", "exec \"$0\" --version 2>&1", program, nullptr};
         char text[512];
         pid_t pid;
         int from = spawn_with_pipe(ask, STDOUT_FILENO, &pid);
@@ -409,7 +409,7 @@ static unsigned query_program_version(char *program, char release[static 32])
 static void prepare_backup(const char *directory, char *program)
 {
         char target[PATH_BUFFER_SIZE + 32], theirs[32], ours[32];
-        char *argv[] = {program, "--prepare", target, NULL};
+        char *argv[] = {program, "--prepare", target, nullptr};
         pid_t pid;
 
         text_format(target, sizeof(target), "--target-dir=%s", directory);
@@ -432,7 +432,7 @@ static void receive_copy(char **argument)
 {
         const char *secret = consume_secret_from_env();
         struct clone_paths p = {.data = argument[2]};
-        char *unpack[] = {argument[4], "-x", "-C", p.new_dir, NULL};
+        char *unpack[] = {argument[4], "-x", "-C", p.new_dir, nullptr};
         struct maria_stream s;
         uint64_t size;
         pid_t pid;

@@ -26,9 +26,10 @@ static void acknowledge_position(struct data_context *d, struct maria_peer *p)
         static const char prepare[] = "set @rpl_semi_sync_slave = 1, @mariadb_slave_capability = 4,"
                                       " @master_binlog_checksum = @@global.binlog_checksum";
         MYSQL *sql = maria_open_connection(d);
-        MARIADB_RPL *dump = sql != NULL && mysql_query(sql, prepare) == 0 ? mariadb_rpl_init(sql) : NULL;
+        MARIADB_RPL *dump =
+                sql != nullptr && mysql_query(sql, prepare) == 0 ? mariadb_rpl_init(sql) : nullptr;
 
-        if (dump != NULL) {
+        if (dump != nullptr) {
                 mariadb_rpl_optionsv(dump, MARIADB_RPL_FILENAME, p->read_file, strlen(p->read_file));
                 mariadb_rpl_optionsv(dump, MARIADB_RPL_START, (unsigned long)p->read_offset);
                 mariadb_rpl_optionsv(dump, MARIADB_RPL_FLAGS, MARIADB_RPL_BINLOG_DUMP_NON_BLOCK);

@@ -42,10 +42,10 @@ void maria_history_detect_replay(struct data_context *d)
                 return;
         }
         auto_free_result MYSQL_RES *result = maria_query(m, "show global status like 'Com_binlog'");
-        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
-        if (row == NULL)
+        MYSQL_ROW row = result == nullptr ? nullptr : mysql_fetch_row(result);
+        if (row == nullptr)
                 return;
-        uint64_t count = strtoull(row[1], NULL, 10);
+        uint64_t count = strtoull(row[1], nullptr, 10);
         if (m->history.counted_pid == m->state.pid && count > m->history.binlog_statements) {
                 if (m->clone_reason[0] == '\0')
                         data_log_event(
@@ -70,7 +70,7 @@ void maria_history_begin_comparison(struct data_context *d)
                           !maria_clone_needs_position(&d->settings);
 
         free(m->history.compared);
-        m->history.compared = comparable && m->history.local != NULL ? strdup(m->history.local) : NULL;
+        m->history.compared = comparable && m->history.local != nullptr ? strdup(m->history.local) : nullptr;
         m->compared_log_end = m->log_end;
         m->history.compared_at = data_now_ms();
 }
@@ -79,11 +79,12 @@ bool maria_history_refresh(struct maria_engine *m)
 {
         auto_free_result MYSQL_RES *result = maria_query(
                 m, "select @@global.gtid_slave_pos, @@global.gtid_binlog_pos, @@global.gtid_binlog_state");
-        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
-        char *history =
-                row != NULL && row[0] != NULL && row[1] != NULL && row[2] != NULL ? strdup(row[2]) : NULL;
+        MYSQL_ROW row = result == nullptr ? nullptr : mysql_fetch_row(result);
+        char *history = row != nullptr && row[0] != nullptr && row[1] != nullptr && row[2] != nullptr
+                                ? strdup(row[2])
+                                : nullptr;
 
-        if (history == NULL)
+        if (history == nullptr)
                 return false;
         free(m->history.local);
         m->history.local = history;
@@ -137,7 +138,7 @@ void maria_history_compare(struct data_context *d)
         char *forgotten;
         struct gtid missing;
 
-        if (m->history.compared == NULL || !m->state.responsive)
+        if (m->history.compared == nullptr || !m->state.responsive)
                 return;
         ssize_t n = file_read_text(path, saved, sizeof(saved));
         if (data_file_note_error(path, n))
@@ -204,7 +205,7 @@ enum data_step_result maria_history_advance_slave_position(struct data_context *
                 return DATA_STEP_FAILED;
         struct gtid_set written = m->state.binlog_pos, applied = m->state.slave_pos;
         if (m->state.slave.configured)
-                maria_local_gtids_strip_position(&written, m->history.local, NULL);
+                maria_local_gtids_strip_position(&written, m->history.local, nullptr);
         if (gtid_set_includes(&applied, &written))
                 return DATA_STEP_DONE;
         for (uint8_t i = 0; m->state.slave.configured && i < written.count; i++)
@@ -240,7 +241,7 @@ static bool find_local_write(const struct maria_engine *m, struct gtid_set posit
 {
         auto_free char *stripped = maria_local_gtids_strip_history(history);
 
-        maria_local_gtids_strip_position(&position, history, NULL);
+        maria_local_gtids_strip_position(&position, history, nullptr);
         for (uint8_t i = 0; i < position.count; i++) {
                 *ret_local = position.entry[i];
                 if (!was_replicated(m, *ret_local))
@@ -278,7 +279,7 @@ enum data_step_result maria_history_verify_for_promotion(struct data_context *d)
 
         if (d->desired.begin != DATA_START_VERIFIED || !m->state.slave.configured)
                 return DATA_STEP_DONE;
-        if (m->history.as_replica_history == NULL || !maria_history_refresh(m))
+        if (m->history.as_replica_history == nullptr || !maria_history_refresh(m))
                 return data_fail_step(d, "cannot verify the GTID history before the promotion: %s",
                                       m->sql_error);
         enum data_step_result step =

@@ -63,7 +63,7 @@ static struct run *find_run(struct gtid of)
         for (struct run *r = record.run; r < record.run + record.run_count; r++)
                 if (r->last.domain == of.domain && r->last.server == of.server)
                         return r;
-        return NULL;
+        return nullptr;
 }
 
 /* Returns the run that includes `g`, or NULL. */
@@ -71,7 +71,7 @@ static const struct run *find_run_with(struct gtid g)
 {
         const struct run *r = find_run(g);
 
-        return r != NULL && r->base < g.sequence && g.sequence <= r->last.sequence ? r : NULL;
+        return r != nullptr && r->base < g.sequence && g.sequence <= r->last.sequence ? r : nullptr;
 }
 
 /* A run that is dropped for lack of room is examined again, or causes a full copy. */
@@ -79,9 +79,9 @@ static void store_run(const struct run *run)
 {
         struct run *r = find_run(run->last);
 
-        if (r == NULL && record.run_count == RUNS_MAX)
+        if (r == nullptr && record.run_count == RUNS_MAX)
                 memmove(record.run, record.run + 1, --record.run_count * sizeof(record.run[0]));
-        *(r != NULL ? r : &record.run[record.run_count++]) = *run;
+        *(r != nullptr ? r : &record.run[record.run_count++]) = *run;
         record.unsaved = true;
 }
 
@@ -93,15 +93,15 @@ static void load(const struct data_settings *s, pid_t pid)
         record.id_count = record.run_count = 0;
         if (data_file_note_error(path, file_read_text(path, file_text, sizeof(file_text))))
                 return;
-        for (const char *line; (line = strsep(&rest, "\n")) != NULL;) {
+        for (const char *line; (line = strsep(&rest, "\n")) != nullptr;) {
                 const char *id = text_skip_prefix(line, "server "),
                            *at = text_skip_prefix(line, "maintenance ");
                 struct run run;
                 uint32_t number;
 
-                if (id != NULL && number_parse_u32(id, &number))
+                if (id != nullptr && number_parse_u32(id, &number))
                         add_id(number);
-                else if (at != NULL && gtid_history_next(&at, &run.last) && *at == ' ' &&
+                else if (at != nullptr && gtid_history_next(&at, &run.last) && *at == ' ' &&
                          number_parse(at + 1, 0, UINT64_MAX, &run.base))
                         store_run(&run);
         }
@@ -125,7 +125,7 @@ static void save(const struct data_settings *s)
 
 bool maria_local_gtids_find_own(const char *history, const char *primary, struct gtid *ret_own)
 {
-        while (history != NULL && gtid_history_next(&history, ret_own))
+        while (history != nullptr && gtid_history_next(&history, ret_own))
                 if (is_own_id(ret_own->server) && !gtid_history_contains(primary, *ret_own))
                         return true;
         return false;
@@ -133,7 +133,7 @@ bool maria_local_gtids_find_own(const char *history, const char *primary, struct
 
 static bool has_written(const char *history, uint32_t id)
 {
-        for (struct gtid g; history != NULL && gtid_history_next(&history, &g);)
+        for (struct gtid g; history != nullptr && gtid_history_next(&history, &g);)
                 if (g.server == id)
                         return true;
         return false;
@@ -195,10 +195,10 @@ enum data_step_result maria_local_gtids_examine(struct data_context *d, struct g
 
         if (record.pid != m->state.pid)
                 return DATA_STEP_PENDING;
-        if (earlier != NULL && earlier->base <= base && base <= earlier->last.sequence) {
+        if (earlier != nullptr && earlier->base <= base && base <= earlier->last.sequence) {
                 wanted.run.base = earlier->base;
                 wanted.known = earlier->last.sequence;
-        } else if (earlier != NULL && earlier->base == g.sequence) {
+        } else if (earlier != nullptr && earlier->base == g.sequence) {
                 wanted.run.last = earlier->last; /* This primary lacks even the transaction before the run. */
         }
         if (g.sequence <= wanted.known)
@@ -225,14 +225,14 @@ char *maria_local_gtids_strip_history(const char *history)
         size_t size = strlen(history) + 2, n = 0;
         char *stripped = calloc(1, size);
 
-        if (stripped == NULL)
+        if (stripped == nullptr)
                 abort();
         for (struct gtid g; gtid_history_next(&history, &g);) {
                 const struct run *r = find_run_with(g);
 
-                if (r == NULL || r->base != 0)
+                if (r == nullptr || r->base != 0)
                         n += text_format(stripped + n, size - n, "%s%u-%u-%llu", n == 0 ? "" : ",", g.domain,
-                                         g.server, (unsigned long long)(r == NULL ? g.sequence : r->base));
+                                         g.server, (unsigned long long)(r == nullptr ? g.sequence : r->base));
         }
         return stripped;
 }
@@ -248,7 +248,7 @@ bool maria_local_gtids_strip_position(struct gtid_set *position, const char *his
         for (uint8_t i = 0; i < position->count; i++) {
                 struct gtid g = position->entry[i];
 
-                if (find_run_with(g) != NULL && !gtid_history_contains(kept, g)) {
+                if (find_run_with(g) != nullptr && !gtid_history_contains(kept, g)) {
                         g = gtid_set_get(&highest, g.domain);
                         changed = true;
                 }

@@ -36,7 +36,7 @@ void maria_build_peer_query(struct data_context *d, struct maria_peer *p, bool o
         p->querying_survivor = owner && d->desired.goal == DATA_GOAL_PRIMARY;
         owner = owner && !p->querying_survivor;
         p->querying_events = owner && m->config.event_scheduler && data_now_ms() >= p->events_next &&
-                             d->observed.role == DATA_ROLE_REPLICA && m->lock_conn == NULL;
+                             d->observed.role == DATA_ROLE_REPLICA && m->lock_conn == nullptr;
         p->querying_clone_end = owner && !p->querying_events && m->clone_end.file[0] != '\0' &&
                                 !m->clone_end.answered && p == &m->peer[m->clone_end.owner];
         p->querying_settings = owner && !p->querying_events && !p->querying_clone_end && p->is_primary &&
@@ -80,14 +80,14 @@ static bool store_primary_status(struct data_context *d, const struct maria_peer
                                  MYSQL_ROW row)
 {
         struct maria_engine *m = maria_get_engine(d);
-        char *history =
-                p - m->peer == d->desired.owner ? strdup(maria_column_value(result, row, "history")) : NULL;
+        char *history = p - m->peer == d->desired.owner ? strdup(maria_column_value(result, row, "history"))
+                                                        : nullptr;
 
-        if (history == NULL)
+        if (history == nullptr)
                 return false;
         free(m->primary.history);
         m->primary.history = history;
-        m->primary.server_id = (uint32_t)strtoul(maria_column_value(result, row, "number"), NULL, 10);
+        m->primary.server_id = (uint32_t)strtoul(maria_column_value(result, row, "number"), nullptr, 10);
         gtid_set_parse(maria_column_value(result, row, "applied"), &m->primary.slave_pos);
         text_copy(m->primary.recovery_id, sizeof(m->primary.recovery_id),
                   maria_column_value(result, row, "recovery"));
@@ -98,16 +98,17 @@ void maria_handle_peer_result(struct data_context *d, struct maria_peer *p, MYSQ
 {
         struct maria_engine *m = maria_get_engine(d);
         struct gtid_set position;
-        MYSQL_ROW row = p->querying_events || p->querying_settings ? NULL : mysql_fetch_row(result);
+        MYSQL_ROW row = p->querying_events || p->querying_settings ? nullptr : mysql_fetch_row(result);
 
         if (p->querying_survivor) {
-                if (row != NULL)
+                if (row != nullptr)
                         maria_fetch_store_position(d, (uint8_t)(p - m->peer),
                                                    maria_column_value(result, row, "written"),
                                                    maria_column_value(result, row, "applied"));
         } else if (p->querying_recovery_id) {
-                p->has_same_recovery_id = row != NULL && strcmp(maria_column_value(result, row, "recovery"),
-                                                                m->recovery_id) == 0;
+                p->has_same_recovery_id =
+                        row != nullptr &&
+                        strcmp(maria_column_value(result, row, "recovery"), m->recovery_id) == 0;
         } else if (p->querying_settings) {
                 if (m->state.slave.io_connected)
                         maria_compare_settings(d, (uint8_t)(p - m->peer), result);
@@ -120,18 +121,18 @@ void maria_handle_peer_result(struct data_context *d, struct maria_peer *p, MYSQ
                  * by another. */
         } else if (p->querying_clone_end) {
                 m->clone_end.answered = true;
-                m->clone_end.known =
-                        row != NULL && gtid_set_parse(maria_column_value(result, row, "position"), &position);
+                m->clone_end.known = row != nullptr &&
+                                     gtid_set_parse(maria_column_value(result, row, "position"), &position);
                 if (m->clone_end.known)
                         gtid_set_merge(&m->clone_end.position, &position);
         } else if (owner) {
-                p->is_primary = row != NULL && maria_column_int(result, row, "leads") != 0 &&
+                p->is_primary = row != nullptr && maria_column_int(result, row, "leads") != 0 &&
                                 store_primary_status(d, p, result, row);
-                p->accepts_acks = row != NULL && maria_column_int(result, row, "lets_confirm") != 0;
+                p->accepts_acks = row != nullptr && maria_column_int(result, row, "lets_confirm") != 0;
                 /* A different recovery ID causes a full copy in any case, and explains the difference. */
                 if (p->is_primary && strcmp(m->primary.recovery_id, m->recovery_id) == 0)
                         maria_history_compare(d);
-        } else if (row != NULL) {
+        } else if (row != nullptr) {
                 bool known = gtid_set_parse(maria_column_value(result, row, "Gtid_IO_Pos"), &p->received);
                 p->behind_seconds = (uint32_t)maria_column_int(result, row, "Seconds_Behind_Master");
                 p->is_receiving =
@@ -140,8 +141,9 @@ void maria_handle_peer_result(struct data_context *d, struct maria_peer *p, MYSQ
                                       d->settings.node[d->settings.self].address) == 0;
                 text_copy(p->read_file, sizeof(p->read_file),
                           follows ? maria_column_value(result, row, "Master_Log_File") : "");
-                p->read_offset = strtoull(maria_column_value(result, row, "Read_Master_Log_Pos"), NULL, 10);
-                if (m->state.responsive && m->state.is_primary && m->lock_conn == NULL && follows)
+                p->read_offset =
+                        strtoull(maria_column_value(result, row, "Read_Master_Log_Pos"), nullptr, 10);
+                if (m->state.responsive && m->state.is_primary && m->lock_conn == nullptr && follows)
                         maria_accounts_handle_refusal(
                                 d, (uint8_t)(p - m->peer),
                                 (unsigned)maria_column_int(result, row, "Last_IO_Errno"),

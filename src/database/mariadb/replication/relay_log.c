@@ -77,17 +77,17 @@ static void examine_gtid_event(struct maria_engine *m, const char *file, MYSQL_R
         char text[64];
         struct gtid_set one;
 
-        text_copy(text, sizeof(text), at == NULL ? "" : at + strlen("GTID "));
+        text_copy(text, sizeof(text), at == nullptr ? "" : at + strlen("GTID "));
         text[strspn(text, "0123456789-")] = '\0';
         if (gtid_set_parse(text, &one) && one.count == 1 &&
             (is_gtid_applied(m, one.entry[0]) ||
-             (s->ignored != NULL && gtid_history_contains(s->ignored, one.entry[0])))) {
+             (s->ignored != nullptr && gtid_history_contains(s->ignored, one.entry[0])))) {
                 if (gtid_set_ends_with(&m->state.binlog_pos, one.entry[0]))
                         gtid_set_add(&m->history.relayed, one.entry[0]);
                 return;
         }
         text_copy(s->file, sizeof(s->file), file);
-        s->offset = strtoull(row[1], NULL, 10);
+        s->offset = strtoull(row[1], nullptr, 10);
         s->gtid = one.entry[0];
         s->single_statement = strncmp(row[5], "BEGIN", 5) != 0;
 }
@@ -121,8 +121,8 @@ static void search_relay_file(struct data_context *d, const char *file, uint64_t
         maria_quote(file, '\'', quoted, sizeof(quoted));
         MYSQL_RES *result = maria_query_unbuffered(m, "show relaylog events in %s from %llu", quoted,
                                                    (unsigned long long)from);
-        for (MYSQL_ROW row; !s->found && result != NULL && (row = mysql_fetch_row(result)) != NULL;) {
-                last = strtoull(row[1], NULL, 10);
+        for (MYSQL_ROW row; !s->found && result != nullptr && (row = mysql_fetch_row(result)) != nullptr;) {
+                last = strtoull(row[1], nullptr, 10);
                 if (s->offset == 0 && strcmp(row[2], "Gtid") == 0)
                         examine_gtid_event(m, file, row, s);
                 else if (s->offset != 0)
@@ -149,12 +149,12 @@ static FILE *open_relay_index(struct data_context *d, char path[static BINLOG_PA
 
         if (!maria_query_string(m, name, sizeof(name), "select @@global.relay_log_index")) {
                 s->interrupted = true;
-                return NULL;
+                return nullptr;
         }
         text_format(path, BINLOG_PATH_SIZE, "%s%s%s", name[0] == '/' ? "" : d->settings.data,
                     name[0] == '/' ? "" : "/", name);
         FILE *index = fopen(path, "re");
-        if (index == NULL && !is_search_interrupted(d, path, s))
+        if (index == nullptr && !is_search_interrupted(d, path, s))
                 text_format(s->read_error, sizeof(s->read_error), "%s: %s", path, strerror(errno));
         return index;
 }
@@ -167,13 +167,13 @@ static void search_indexed_relay_files(struct data_context *d, struct relay_sear
         FILE *index = open_relay_index(d, path, s);
         bool reached = false;
 
-        if (index == NULL)
+        if (index == nullptr)
                 return;
         while (!s->found && !s->interrupted && s->read_error[0] == '\0' &&
-               fgets(line, sizeof(line), index) != NULL) {
+               fgets(line, sizeof(line), index) != nullptr) {
                 line[strcspn(line, "\r\n")] = '\0';
                 const char *slash = strrchr(line, '/');
-                const char *file = slash == NULL ? line : slash + 1;
+                const char *file = slash == nullptr ? line : slash + 1;
                 bool here = strcmp(file, slave->relay_file) == 0;
                 reached = reached || here;
                 if (reached)
@@ -199,7 +199,7 @@ static void search_orphaned_relay_files(struct data_context *d, struct relay_sea
         struct stat st;
         auto_closedir DIR *dir = opendir(d->settings.data);
 
-        if (dir == NULL) {
+        if (dir == nullptr) {
                 if (!is_search_interrupted(d, d->settings.data, s))
                         text_format(s->read_error, sizeof(s->read_error), "%s: %s", d->settings.data,
                                     strerror(errno));
@@ -243,12 +243,12 @@ static bool find_engine_of_failed_table(struct maria_engine *m, char *engine, si
         const char *at = strstr(m->state.slave.sql_error_text, " event on table ");
         char name[DATA_TEXT_SIZE], schema[2 * DATA_TEXT_SIZE], table[2 * DATA_TEXT_SIZE];
 
-        if (at == NULL)
+        if (at == nullptr)
                 return false;
         text_copy(name, sizeof(name), at + strlen(" event on table "));
         name[strcspn(name, ";")] = '\0';
         char *dot = strchr(name, '.');
-        if (dot == NULL)
+        if (dot == nullptr)
                 return false;
         *dot = '\0';
         if (!maria_quote(name, '\'', schema, sizeof(schema)) ||
@@ -270,7 +270,7 @@ bool maria_try_idempotent_mode(struct data_context *d)
             !find_engine_of_failed_table(m, engine, sizeof(engine)))
                 return false;
         bool expected = strcasecmp(engine, "MEMORY") == 0 ||
-                        (maria_has_crashed_tables(&d->settings) && data_file_error() == NULL &&
+                        (maria_has_crashed_tables(&d->settings) && data_file_error() == nullptr &&
                          (strcasecmp(engine, "MyISAM") == 0 || strcasecmp(engine, "Aria") == 0));
         m->idempotent = expected && maria_execute(m, "set global slave_exec_mode = 'IDEMPOTENT'");
         m->idempotent_until = s->received;
@@ -343,7 +343,7 @@ bool maria_apply_until(struct data_context *d, const char *file, uint64_t offset
 
         if (m->state.slave.io_running && !maria_stop_io_thread(m))
                 return false;
-        struct relay_search s = find_unapplied_transaction(d, NULL);
+        struct relay_search s = find_unapplied_transaction(d, nullptr);
         if (!s.found && !s.interrupted)
                 text_copy(m->sql_error, sizeof(m->sql_error),
                           s.read_error[0] ? s.read_error : "no transaction is left");
@@ -362,7 +362,7 @@ enum data_step_result maria_apply_relay_log(struct data_context *d)
                 maria_execute(m, "stop slave");
         if (slave->sql_running)
                 return DATA_STEP_PENDING;
-        struct relay_search s = find_unapplied_transaction(d, NULL);
+        struct relay_search s = find_unapplied_transaction(d, nullptr);
         if (s.interrupted)
                 return data_fail_step(d, "cannot read the relay log: %s", m->sql_error);
         if (s.read_error[0] != '\0')
@@ -408,7 +408,7 @@ enum data_step_result maria_relay_keep_if_unique(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
         const struct maria_slave_status *slave = &m->state.slave;
-        const char *history = m->peer[d->desired.owner].is_primary ? m->primary.history : NULL;
+        const char *history = m->peer[d->desired.owner].is_primary ? m->primary.history : nullptr;
 
         if (!data_must_be_kept(d) || (!slave->configured && !m->relay_lost))
                 return DATA_STEP_DONE;
@@ -417,14 +417,14 @@ enum data_step_result maria_relay_keep_if_unique(struct data_context *d)
                         return DATA_STEP_PENDING;
                 return data_fail_step(d, "cannot stop replication: %s", m->sql_error);
         }
-        if (history != NULL && is_received_in_history(slave, history))
+        if (history != nullptr && is_received_in_history(slave, history))
                 return DATA_STEP_DONE;
         struct relay_search s = find_unapplied_transaction(d, history);
         if (s.interrupted)
                 return data_fail_step(d, "cannot read the relay log: %s", m->sql_error);
         if (!s.found && s.read_error[0] == '\0')
                 return DATA_STEP_DONE;
-        if (history == NULL)
+        if (history == nullptr)
                 return maria_wait_for_promotion(d);
         if (data_keep_is_undecided(d))
                 return DATA_STEP_PENDING;

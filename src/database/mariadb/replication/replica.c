@@ -257,7 +257,7 @@ static void detect_table_differences(struct data_context *d)
                         m->clone_reason, sizeof(m->clone_reason),
                         "non-transactional tables might differ from those on %s after a crash of the primary",
                         data_primary_name(d));
-        else if (maria_has_crashed_tables(&d->settings) && data_file_error() == NULL)
+        else if (maria_has_crashed_tables(&d->settings) && data_file_error() == nullptr)
                 text_copy(
                         m->clone_reason, sizeof(m->clone_reason),
                         "the server crashed, so its non-transactional tables might differ from the primary's");
@@ -265,7 +265,7 @@ static void detect_table_differences(struct data_context *d)
                 text_copy(
                         m->clone_reason, sizeof(m->clone_reason),
                         "the data of this replica was copied by an earlier haven release, and might contain duplicate rows");
-        else if (s->filter != NULL && s->sql_running)
+        else if (s->filter != nullptr && s->sql_running)
                 text_format(
                         m->clone_reason, sizeof(m->clone_reason),
                         "the replication filter %s was set on this replica, so the replica might lack some changes",

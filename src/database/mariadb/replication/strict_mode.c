@@ -56,7 +56,7 @@ static void end_writer_lockout(struct maria_engine *m)
 {
         /* Kill the session explicitly, because a session that waits for a lock does not notice that its
          * socket is closed. */
-        if (m->sql != NULL)
+        if (m->sql != nullptr)
                 maria_execute(m, "kill connection %lu", mysql_thread_id(lockout_connection));
         maria_close(&lockout_connection);
 }
@@ -68,7 +68,7 @@ static bool begin_writer_lockout(struct data_context *d)
         uint64_t until = data_now_ms() + LOCK_QUEUE_TIMEOUT_MS;
 
         lockout_connection = maria_open_connection(d);
-        if (lockout_connection == NULL)
+        if (lockout_connection == nullptr)
                 return false;
         lockout_deadline = data_now_ms() + WRITER_LOCKOUT_MAX_MS;
         for (bool sent = mysql_send_query(lockout_connection, lock, strlen(lock)) == 0;
@@ -92,7 +92,7 @@ static void disconnect_clients(struct data_context *d)
                 " user not like 'haven:%%' and command not in ('Binlog Dump', 'Daemon') order by " AWAITING_ACK_SQL,
                 d->settings.user);
 
-        for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
+        for (MYSQL_ROW row; result != nullptr && (row = mysql_fetch_row(result)) != nullptr;)
                 if (!maria_execute(m, "kill connection %s", row[0]) && m->sql_code != ER_NO_SUCH_THREAD)
                         break;
 }
@@ -101,7 +101,7 @@ bool maria_strict_break_deadlock(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
 
-        if (lockout_connection != NULL)
+        if (lockout_connection != nullptr)
                 return true;
         if (!d->desired.strict || (d->desired.wait & ~d->desired.may_join) != 0 ||
             m->state.waiting_commits == 0 || data_now_ms() < m->last_ack_at + STUCK_COMMIT_THRESHOLD_MS)
@@ -126,7 +126,7 @@ void maria_strict_unlock_writes_if_done(struct data_context *d)
         struct maria_engine *m = maria_get_engine(d);
         char killed[24];
 
-        if (lockout_connection == NULL) {
+        if (lockout_connection == nullptr) {
                 m->killed_commits = false;
                 return;
         }

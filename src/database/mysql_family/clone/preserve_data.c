@@ -34,7 +34,7 @@
 const char *maria_make_unique_path(const char *prefix, char path[static MARIA_PATH_SIZE])
 {
         char date[32];
-        time_t now = time(NULL);
+        time_t now = time(nullptr);
         struct stat st;
         struct tm utc;
 
@@ -101,8 +101,8 @@ bool maria_data_is_redundant(struct data_context *d)
         if (data_must_be_kept(d) || !maria_data_belongs_to_group(&d->settings) || m->recovery_id_differs ||
             m->tables_differ || find_divergence(d, log, &surplus) != 0 || surplus.in_earlier_files)
                 return false;
-        return !surplus.changes_data ||
-               (m->divergence_saved && maria_has_crashed_tables(&d->settings) && data_file_error() == NULL);
+        return !surplus.changes_data || (m->divergence_saved && maria_has_crashed_tables(&d->settings) &&
+                                         data_file_error() == nullptr);
 }
 
 static void format_redundancy_record(struct epoch choice, char to[static DATA_TEXT_SIZE])
@@ -205,9 +205,9 @@ int maria_preserve_external_logs(const struct maria_config *c, const char *prese
         auto_closedir DIR *dir = opendir(directory);
         int r = 0;
 
-        if (dir == NULL && errno != ENOENT)
+        if (dir == nullptr && errno != ENOENT)
                 return -errno;
-        for (const struct dirent *e; dir != NULL && r == 0 && (e = directory_next(dir));) {
+        for (const struct dirent *e; dir != nullptr && r == 0 && (e = directory_next(dir));) {
                 if (!is_file_of_log(e->d_name, name))
                         continue;
                 if (target[0] == '\0')
@@ -231,10 +231,10 @@ bool maria_preserve_relay_log(struct data_context *d)
 {
         char preserved[MARIA_PATH_SIZE];
         auto_closedir DIR *dir = opendir(d->settings.data);
-        int r = dir == NULL ? -errno : 0;
+        int r = dir == nullptr ? -errno : 0;
 
         maria_make_unique_path(MARIA_PRIVATE_PATH(&d->settings, "relay-log"), preserved);
-        for (const struct dirent *e; dir != NULL && r == 0 && (e = directory_next(dir));) {
+        for (const struct dirent *e; dir != nullptr && r == 0 && (e = directory_next(dir));) {
                 const char *path = PATH_FORMAT("%s/%s", preserved, e->d_name);
 
                 if (maria_is_relay_file(e->d_name) && (directory_create(preserved, 0700) != 0 ||

@@ -33,7 +33,7 @@ static int move_directory_entries(const char *from, const char *to)
         auto_closedir DIR *dir = opendir(from);
         int r = 0;
 
-        if (dir == NULL)
+        if (dir == nullptr)
                 return -errno;
         for (const struct dirent *e; r == 0 && (e = directory_next(dir));) {
                 if (!maria_is_database_entry(e->d_name))
@@ -111,7 +111,7 @@ enum data_step_result maria_install_copy(struct data_context *d)
         /* Keep previous data that never belonged to this group in a directory with a unique name, so that no
          * later full copy deletes it. */
         if (!empty && !maria_data_belongs_to_group(&d->settings))
-                text_format(name, sizeof(name), "found-%llu", (unsigned long long)time(NULL));
+                text_format(name, sizeof(name), "found-%llu", (unsigned long long)time(nullptr));
         if (maria_install_new_data(d, name) != 0)
                 return DATA_STEP_FAILED;
         data_replacement_finish(d);
@@ -146,9 +146,9 @@ static enum data_step_result start_clone(struct data_context *d, const char *why
         struct maria_engine *m = maria_get_engine(d);
         const char *owner = d->desired.owner == DATA_NO_NODE ? "the primary" : data_primary_name(d);
 
-        if (data_file_error() != NULL) /* The reason may be a consequence of that error. */
+        if (data_file_error() != nullptr) /* The reason may be a consequence of that error. */
                 return DATA_STEP_PENDING;
-        if (why != NULL && why != m->clone_reason)
+        if (why != nullptr && why != m->clone_reason)
                 text_copy(m->clone_reason, sizeof(m->clone_reason), why);
         if (!data_replacement_invalidate(d))
                 return DATA_STEP_FAILED;
@@ -165,15 +165,15 @@ static enum data_step_result start_clone(struct data_context *d, const char *why
                 return data_fail_step(
                         d,
                         "replication is stopped, and haven retries within 30 minutes; the last %u full copies of the primary's data did not fix this problem: %s",
-                        m->recent_clones, why != NULL ? why : "the data directory is empty");
+                        m->recent_clones, why != nullptr ? why : "the data directory is empty");
         if (m->config.external_data_option[0] != '\0')
                 return data_fail_step(
                         d,
                         "cannot copy the data from %s: the %s option %s stores part of the data outside the data directory %s; move those files into the data directory, and remove that option",
                         owner, maria_flavor.name, m->config.external_data_option, d->settings.data);
         m->needs_clone = true;
-        data_log_event(d, "%s%staking a full copy of the data from %s", why != NULL ? why : "",
-                       why != NULL ? "; " : "", owner);
+        data_log_event(d, "%s%staking a full copy of the data from %s", why != nullptr ? why : "",
+                       why != nullptr ? "; " : "", owner);
         return DATA_STEP_PENDING;
 }
 

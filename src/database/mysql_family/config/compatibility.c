@@ -39,7 +39,7 @@ void maria_add_conflict(struct maria_conflicts *conflicts, const char *format, .
 
 static bool is_option_on(const char *value)
 {
-        return value != NULL && maria_value_is_on(value);
+        return value != nullptr && maria_value_is_on(value);
 }
 
 static void find_option_conflicts(const struct maria_file_options *file, struct maria_conflicts *conflicts)
@@ -55,7 +55,7 @@ static void find_option_conflicts(const struct maria_file_options *file, struct 
                 if (is_option_on(maria_option_value(file, switches[i][0])))
                         maria_add_conflict(conflicts, "%s is not supported, because %s; remove that option",
                                            switches[i][0], switches[i][1]);
-        if (recovery != NULL && atoi(recovery) > 0)
+        if (recovery != nullptr && atoi(recovery) > 0)
                 maria_add_conflict(
                         conflicts,
                         "innodb-force-recovery = %s is not supported, because it prevents crash recovery; remove that option",
@@ -67,11 +67,11 @@ static void find_tls_conflicts(const struct data_context *d, const struct maria_
 {
         const struct maria_engine *m = d->engine_state;
         const char *ssl = maria_option_value(file, "ssl");
-        bool has_certificate = maria_option_value(file, "ssl-cert") != NULL;
+        bool has_certificate = maria_option_value(file, "ssl-cert") != nullptr;
         bool generates = m->config.version >= 110400 && d->settings.tls == DATA_TLS_REQUIRE;
 
         if (d->settings.tls != DATA_TLS_PREFER &&
-            ((ssl != NULL && !is_option_on(ssl)) || !(has_certificate || generates)))
+            ((ssl != nullptr && !is_option_on(ssl)) || !(has_certificate || generates)))
                 maria_add_conflict(
                         conflicts,
                         "the setting 'replication-tls' requires TLS, but MariaDB's option files do not enable it; set ssl_cert and ssl_key in an option file");
@@ -94,7 +94,7 @@ static void find_external_tables(const struct data_settings *s, struct maria_con
 {
         glob_t found;
 
-        if (glob(PATH_FORMAT("%s/*/*.isl", s->data), 0, NULL, &found) != 0)
+        if (glob(PATH_FORMAT("%s/*/*.isl", s->data), 0, nullptr, &found) != 0)
                 return;
         maria_add_conflict(
                 conflicts,
@@ -159,7 +159,7 @@ static const char *describe_option_override(const char *name, const char *value,
 {
         if (TEXT_IS_ONE_OF(name, "defaults-file", "no-defaults", "ignore-db-dirs", "slave-parallel-threads",
                            "plugin-load-add"))
-                return NULL;
+                return nullptr;
         if (TEXT_IS_ONE_OF(name, "read-only", "init-rpl-role", "rpl-semi-sync-master-enabled",
                            "rpl-semi-sync-slave-enabled", "super-read-only", "rpl-semi-sync-source-enabled",
                            "rpl-semi-sync-replica-enabled"))
@@ -167,12 +167,12 @@ static const char *describe_option_override(const char *name, const char *value,
         if (strcmp(name, "server-id") == 0)
                 return "a random number";
         if (strcmp(name, "event-scheduler") == 0)
-                return is_option_on(configured) ? "OFF on replicas" : NULL;
+                return is_option_on(configured) ? "OFF on replicas" : nullptr;
         /* If the option files name the binary log or its index, haven passes the same path in its complete
          * form. That is not an override. */
-        if (text_starts_with(name, "log-bin") && configured != NULL && !is_option_on(configured) &&
+        if (text_starts_with(name, "log-bin") && configured != nullptr && !is_option_on(configured) &&
             !is_same_value(configured, "OFF"))
-                return NULL;
+                return nullptr;
         return value;
 }
 
@@ -187,12 +187,13 @@ static void print_overrides(struct data_context *d, const struct maria_file_opti
         for (size_t i = 1; i < o.argc; i++) {
                 char *value = o.argv[i] + strlen(strncmp(o.argv[i], "--loose-", 8) == 0 ? "--loose-" : "--");
                 const char *name = strsep(&value, "="), *configured = maria_option_value(file, name);
-                const char *ours = describe_option_override(name, value == NULL ? "ON" : value, configured);
+                const char *ours =
+                        describe_option_override(name, value == nullptr ? "ON" : value, configured);
 
-                if (ours != NULL && configured == NULL)
+                if (ours != nullptr && configured == nullptr)
                         n += text_format(others + n, sizeof(others) - n, "%s%s = %s", n > 0 ? "; " : "", name,
                                          ours);
-                else if (ours != NULL && !is_same_value(configured, ours))
+                else if (ours != nullptr && !is_same_value(configured, ours))
                         printf("haven overrides %s = %s with %s\n", name, configured, ours);
         }
         for (size_t i = 0; i < file->count; i++)
@@ -206,7 +207,7 @@ static bool has_binary_log(const struct maria_file_options *file)
 {
         const char *value = maria_option_value(file, "log-bin");
 
-        return value != NULL && !is_same_value(value, "OFF");
+        return value != nullptr && !is_same_value(value, "OFF");
 }
 
 void maria_print_changes(struct data_context *d, const struct maria_file_options *file)
@@ -214,7 +215,7 @@ void maria_print_changes(struct data_context *d, const struct maria_file_options
         const struct data_settings *s = &d->settings;
         const char *address = maria_find_address_needing_dns(s, &maria_get_engine(d)->config);
 
-        if (address != NULL)
+        if (address != nullptr)
                 printf("haven limits the server's DNS lookups to one second for each name server, so that a DNS outage does not stop replication. To avoid these lookups, add the nodes' "
                        "addresses (such as %s) to /etc/hosts, or set skip-name-resolve\n",
                        address);
@@ -267,9 +268,9 @@ static bool is_for_real_server_only(const struct maria_file_option *o)
         if (text_has_word("plugin-dir basedir", o->name))
                 return false;
         for (size_t i = 0; i < ARRAY_SIZE(words); i++)
-                if (strstr(o->name, words[i]) != NULL)
+                if (strstr(o->name, words[i]) != nullptr)
                         return true;
-        return o->ignored || strpbrk(o->value, "/\\\"") != NULL;
+        return o->ignored || strpbrk(o->value, "/\\\"") != nullptr;
 }
 
 bool maria_write_trial_options(struct data_context *d, FILE *to, const char *directory)

@@ -25,9 +25,9 @@ static bool bind_entry_covers_address(const char *entry, const struct ip *ip)
 
         if (strcmp(entry, "*") == 0)
                 return true;
-        if (getaddrinfo(entry, NULL, &hints, &found) != 0)
+        if (getaddrinfo(entry, nullptr, &hints, &found) != 0)
                 return false;
-        for (const struct addrinfo *a = found; a != NULL && !covers; a = a->ai_next) {
+        for (const struct addrinfo *a = found; a != nullptr && !covers; a = a->ai_next) {
                 ip_from_sockaddr(a->ai_addr, &bound);
                 covers = ip_equal(&bound, ip) || ip_equal(&bound, &any);
         }
@@ -70,7 +70,7 @@ static void add_address_if_missing(const char *list, uint16_t port, const struct
         char text[IP_TEXT_SIZE];
         size_t n = strlen(lacking);
 
-        if ((list == NULL ? is_address_unbound(ip, port) : !bind_list_covers_address(list, ip)) &&
+        if ((list == nullptr ? is_address_unbound(ip, port) : !bind_list_covers_address(list, ip)) &&
             !text_list_contains(lacking, ip_format(ip, text)))
                 text_format(lacking + n, MARIA_BIND_ADDRESS_SIZE - n, "%s%s", n > 0 ? "," : "", text);
 }
@@ -93,7 +93,7 @@ static bool find_missing_addresses(const struct data_settings *s, const char *li
 bool maria_find_unbound_addresses(const struct data_settings *s, uint16_t port,
                                   char lacking[static MARIA_BIND_ADDRESS_SIZE])
 {
-        return find_missing_addresses(s, NULL, port, lacking);
+        return find_missing_addresses(s, nullptr, port, lacking);
 }
 
 static const char *configured_addresses(const struct maria_config *c)
@@ -131,7 +131,7 @@ static bool is_in_hosts_file(const struct ip *ip)
         char line[1024], word[64];
         struct ip listed;
 
-        while (file != NULL && fgets(line, sizeof(line), file) != NULL)
+        while (file != nullptr && fgets(line, sizeof(line), file) != nullptr)
                 if (sscanf(line, "%63s", word) == 1 && ip_parse(word, &listed) == 0 && ip_equal(&listed, ip))
                         return true;
         return false;
@@ -145,5 +145,5 @@ const char *maria_find_address_needing_dns(const struct data_settings *s, const 
                 if (i != s->self && s->node[i].name[0] != '\0' && ip_parse(s->node[i].address, &ip) == 0 &&
                     !is_in_hosts_file(&ip))
                         return s->node[i].address;
-        return NULL;
+        return nullptr;
 }

@@ -27,7 +27,7 @@ bool maria_find_program(const struct data_settings *s, const char *const names[]
                                              "/usr/local/sbin", "/usr/local/bin", "/usr/local/mysql/bin",
                                              "/opt/mariadb/bin"};
 
-        for (size_t n = 0; names[n] != NULL; n++) {
+        for (size_t n = 0; names[n] != nullptr; n++) {
                 if (s->programs[0] != '\0') {
                         text_format(path, DATA_PATH_SIZE, "%s/%s", s->programs, names[n]);
                         if (access(path, X_OK) == 0)
@@ -60,7 +60,7 @@ static const char *match_option(char *line, const char *key)
         if (strncmp(at, "loose-", 6) == 0)
                 at += 6;
         if (strncmp(at, key, n) != 0 || at + n != end)
-                return NULL;
+                return nullptr;
         return *end == '=' ? end + 1 : "";
 }
 
@@ -109,10 +109,10 @@ struct option_parser {
 static const char *match_abbreviated_option(char *line, const char *key, const char *shortest)
 {
         char name[64];
-        const char *value = NULL;
+        const char *value = nullptr;
 
         text_copy(name, sizeof(name), key);
-        for (size_t n = strlen(name); value == NULL && n >= strlen(shortest); n--) {
+        for (size_t n = strlen(name); value == nullptr && n >= strlen(shortest); n--) {
                 name[n] = '\0';
                 value = match_option(line, name);
         }
@@ -128,7 +128,7 @@ static bool must_omit_option(struct maria_config *c, char *line)
         const char *value;
 
         for (size_t i = 0; i < ARRAY_SIZE(filters); i++) {
-                if ((value = match_abbreviated_option(line, filters[i][0], filters[i][1])) == NULL)
+                if ((value = match_abbreviated_option(line, filters[i][0], filters[i][1])) == nullptr)
                         continue;
                 if (is_writable_database(value))
                         text_format(c->binlog_filter_option, sizeof(c->binlog_filter_option), "%s = %s",
@@ -136,9 +136,9 @@ static bool must_omit_option(struct maria_config *c, char *line)
                 return true;
         }
         value = match_abbreviated_option(line, "innodb-flush-method", "innodb-flush-m");
-        return (value != NULL &&
+        return (value != nullptr &&
                 (strcasecmp(value, "nosync") == 0 || strcasecmp(value, "littlesync") == 0)) ||
-               match_abbreviated_option(line, "replicate-rewrite-db", "replicate-r") != NULL;
+               match_abbreviated_option(line, "replicate-rewrite-db", "replicate-r") != nullptr;
 }
 
 /* Writes "--name=value" in the syntax of an option file. */
@@ -188,17 +188,17 @@ static void append_to_option_list(struct option_parser *r, const char *line, boo
         struct maria_file_option *all = reallocarray(r->list->option, r->list->count + 1, sizeof(*all));
         char *value = strdup(line + strlen(strncmp(line, "--loose-", 8) == 0 ? "--loose-" : "--"));
 
-        if (all != NULL)
+        if (all != nullptr)
                 r->list->option = all;
-        if (all == NULL || value == NULL) {
+        if (all == nullptr || value == nullptr) {
                 free(value);
-                r->list = NULL;
+                r->list = nullptr;
                 return;
         }
         struct maria_file_option *o = &all[r->list->count++];
         o->name = strsep(&value, "=");
-        o->has_value = value != NULL;
-        o->value = value == NULL ? "ON" : text_sanitize(value);
+        o->has_value = value != nullptr;
+        o->value = value == nullptr ? "ON" : text_sanitize(value);
         o->ignored = omitted;
         for (size_t i = 0; i < ARRAY_SIZE(filters); i++)
                 o->ignored |= text_starts_with(o->name, filters[i]);
@@ -212,46 +212,46 @@ static void parse_option_line(struct option_parser *r, char *line)
         const char *value;
         bool omitted = must_omit_option(c, line);
 
-        if (r->list != NULL)
+        if (r->list != nullptr)
                 append_to_option_list(r, line, omitted);
         if (omitted)
                 r->differs = true;
-        else if (r->filtered != NULL)
+        else if (r->filtered != nullptr)
                 write_option(r->filtered, line);
-        if ((value = match_option(line, "port")) != NULL && atoi(value) > 0 && atoi(value) <= UINT16_MAX)
+        if ((value = match_option(line, "port")) != nullptr && atoi(value) > 0 && atoi(value) <= UINT16_MAX)
                 c->port = (uint16_t)atoi(value);
-        else if ((value = match_option(line, "socket")) != NULL)
+        else if ((value = match_option(line, "socket")) != nullptr)
                 text_copy(r->socket, sizeof(r->socket), value);
-        else if ((value = match_option(line, "datadir")) != NULL)
+        else if ((value = match_option(line, "datadir")) != nullptr)
                 text_copy(r->data, sizeof(r->data), value);
-        else if ((value = match_abbreviated_option(line, "bind-address", "bind")) != NULL)
+        else if ((value = match_abbreviated_option(line, "bind-address", "bind")) != nullptr)
                 text_copy(c->bind_address, sizeof(c->bind_address), value);
-        else if ((value = match_abbreviated_option(line, "skip-networking", "skip-net")) != NULL)
+        else if ((value = match_abbreviated_option(line, "skip-networking", "skip-net")) != nullptr)
                 c->skip_networking = maria_value_is_on(value);
-        else if ((value = match_abbreviated_option(line, "skip-name-resolve", "skip-na")) != NULL)
+        else if ((value = match_abbreviated_option(line, "skip-name-resolve", "skip-na")) != nullptr)
                 c->skip_name_resolve = maria_value_is_on(value);
-        else if ((value = match_option(line, "log-error")) != NULL && value[0] != '\0')
+        else if ((value = match_option(line, "log-error")) != nullptr && value[0] != '\0')
                 make_absolute_path(c->log_error, r->s->data, value);
-        else if ((value = match_option(line, "expire-logs-days")) != NULL ||
-                 (value = match_option(line, "binlog-expire-logs-seconds")) != NULL)
+        else if ((value = match_option(line, "expire-logs-days")) != nullptr ||
+                 (value = match_option(line, "binlog-expire-logs-seconds")) != nullptr)
                 c->has_binlog_expiry = true;
-        else if ((value = match_option(line, "slave-parallel-threads")) != NULL)
+        else if ((value = match_option(line, "slave-parallel-threads")) != nullptr)
                 c->parallel_threads = (unsigned)atoi(value);
-        else if ((value = match_option(line, "log-bin")) != NULL && value[0] != '\0') {
+        else if ((value = match_option(line, "log-bin")) != nullptr && value[0] != '\0') {
                 make_absolute_path(c->log_bin, r->s->data, value);
-        } else if ((value = match_abbreviated_option(line, "log-bin-index", "log-bin-i")) != NULL &&
+        } else if ((value = match_abbreviated_option(line, "log-bin-index", "log-bin-i")) != nullptr &&
                    value[0] != '\0') {
                 make_absolute_path(c->log_index, r->s->data, value);
-        } else if ((value = match_option(line, "log-basename")) != NULL && c->log_index[0] == '\0') {
+        } else if ((value = match_option(line, "log-basename")) != nullptr && c->log_index[0] == '\0') {
                 text_format(c->log_index, sizeof(c->log_index), "%s/%s-bin.index", r->s->data, value);
-        } else if ((value = match_option(line, "event-scheduler")) != NULL)
+        } else if ((value = match_option(line, "event-scheduler")) != nullptr)
                 c->event_scheduler = maria_value_is_on(value);
-        else if ((value = match_option(line, "wsrep-on")) != NULL)
+        else if ((value = match_option(line, "wsrep-on")) != nullptr)
                 c->galera = maria_value_is_on(value);
-        else if ((value = match_option(line, "binlog-storage-engine")) != NULL)
+        else if ((value = match_option(line, "binlog-storage-engine")) != nullptr)
                 text_copy(c->log_engine, sizeof(c->log_engine), value);
         for (size_t i = 0; i < ARRAY_SIZE(places); i++)
-                if ((value = match_option(line, places[i])) != NULL &&
+                if ((value = match_option(line, places[i])) != nullptr &&
                     !is_inside_directory(value, r->s->data))
                         text_format(c->external_data_option, sizeof(c->external_data_option), "%s = %s",
                                     places[i], value);
@@ -262,7 +262,7 @@ bool maria_config_update_socket(const struct data_settings *s, struct maria_conf
         const char *slash = strrchr(c->expected_socket, '/');
         char path[PATH_MAX] = "";
 
-        if (slash != NULL)
+        if (slash != nullptr)
                 text_format(path, sizeof(path), "%.*s", (int)(slash - c->expected_socket),
                             c->expected_socket);
         if (access(path, W_OK | X_OK) == 0)
@@ -284,7 +284,7 @@ static int choose_socket_path(struct option_parser *r, char why[static DATA_TEXT
         /* The strings are compared first, because realpath() fails if a new replica does not have the
          * directory yet. */
         bool same = strcmp(data, r->s->data) == 0 ||
-                    (realpath(data, there) != NULL && realpath(r->s->data, here) != NULL &&
+                    (realpath(data, there) != nullptr && realpath(r->s->data, here) != nullptr &&
                      strcmp(here, there) == 0);
         if (same && strlen(known) < sizeof(r->config->socket))
                 text_copy(r->config->expected_socket, sizeof(r->config->expected_socket), known);
@@ -303,7 +303,7 @@ static void parse_options(struct option_parser *r, char *text, char last[static 
 {
         char option[OPTION_SIZE_MAX] = "";
 
-        while (text != NULL && text[0] != '\0') {
+        while (text != nullptr && text[0] != '\0') {
                 char *line = strsep(&text, "\n");
 
                 line[strcspn(line, "\r\n")] = '\0';
@@ -313,7 +313,7 @@ static void parse_options(struct option_parser *r, char *text, char last[static 
                         if (option[0] != '\0')
                                 parse_option_line(r, option);
                         text_copy(option, sizeof(option), line);
-                } else if (option[0] != '\0' && r->filtered != NULL) {
+                } else if (option[0] != '\0' && r->filtered != nullptr) {
                         /* This line continues the previous option, whose value contains a newline. */
                         text_format(option + strlen(option), sizeof(option) - strlen(option), "\n%s", line);
                 }
@@ -329,12 +329,12 @@ static void parse_unit_options(struct option_parser *r)
         int n;
 
         for (const char *at = data_unit_getenv("MYSQLD_OPTS");
-             at != NULL && sscanf(at, "%8191s%n", word, &n) == 1; at += n)
+             at != nullptr && sscanf(at, "%8191s%n", word, &n) == 1; at += n)
                 if (strncmp(word, "--", 2) == 0 && strncmp(word, "--defaults", 10) != 0 &&
                     strcmp(word, "--no-defaults") != 0) {
                         parse_option_line(r, word);
                         r->differs = true;
-                } else if (r->filtered != NULL) {
+                } else if (r->filtered != nullptr) {
                         log_warning(
                                 "ignoring %s in MYSQLD_OPTS; write it as --NAME=VALUE, or name an option file in the setting 'config'",
                                 word);
@@ -348,8 +348,8 @@ static bool append_output(void *stream, const char *bytes, size_t n)
 
 static int read_options(struct option_parser *r, char why[static DATA_TEXT_SIZE])
 {
-        static const char *const names[] = {"my_print_defaults", NULL};
-        char program[DATA_PATH_SIZE], option[DATA_PATH_SIZE + 32], last[DATA_TEXT_SIZE] = "", *text = NULL;
+        static const char *const names[] = {"my_print_defaults", nullptr};
+        char program[DATA_PATH_SIZE], option[DATA_PATH_SIZE + 32], last[DATA_TEXT_SIZE] = "", *text = nullptr;
         size_t size;
 
         if (!maria_find_program(r->s, names, program, why))
@@ -357,17 +357,17 @@ static int read_options(struct option_parser *r, char why[static DATA_TEXT_SIZE]
         FILE *output = open_memstream(&text, &size);
         char *const *group = maria_flavor.option_groups;
         struct child_run run = {
-                .argv = (char *[]){program, option, group[0], group[1], group[2], group[3], NULL},
+                .argv = (char *[]){program, option, group[0], group[1], group[2], group[3], nullptr},
                 .env = environ,
                 .limit = PROGRAM_TIMEOUT,
                 .foreground = true,
-                .errors = r->filtered == NULL,
+                .errors = r->filtered == nullptr,
                 .on_output = append_output,
                 .user = output};
 
         text_format(option, sizeof(option), "--defaults-file=%s", r->config->file);
-        int error = output != NULL ? child_run(&run) : -ENOMEM;
-        if (output != NULL && (fclose(output) != 0 || text == NULL))
+        int error = output != nullptr ? child_run(&run) : -ENOMEM;
+        if (output != nullptr && (fclose(output) != 0 || text == nullptr))
                 error = -ENOMEM;
         if (error == 0)
                 error = run.status == -1 ? -ETIMEDOUT : -run.exec_error;
@@ -452,11 +452,11 @@ static int filter_options(const struct data_settings *s, struct maria_config *no
                           bool always, char why[static DATA_TEXT_SIZE])
 {
         struct option_parser r = {.s = s, .config = now};
-        char *text = NULL;
+        char *text = nullptr;
         size_t size = 0;
 
         r.filtered = open_memstream(&text, &size);
-        if (r.filtered == NULL) {
+        if (r.filtered == nullptr) {
                 text_format(why, DATA_TEXT_SIZE, "cannot read %s: out of memory", now->file);
                 return -ENOMEM;
         }
@@ -512,7 +512,7 @@ int maria_options_read(const struct data_settings *s, const struct maria_config 
                 return 0;
         text_copy(now.file, sizeof(now.file), c->file);
         int e = read_options(&r, why);
-        if (e == 0 && r.list == NULL) {
+        if (e == 0 && r.list == nullptr) {
                 text_format(why, DATA_TEXT_SIZE, "cannot read %s: out of memory", c->file);
                 e = -ENOMEM;
         }
@@ -545,7 +545,7 @@ const char *maria_option_value(const struct maria_file_options *options, const c
                     equals_prefixed_name(o->name, "disable-", name))
                         return maria_value_is_on(o->value) ? "OFF" : "ON";
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Parses the output of --version, such as "mariadbd Ver 10.11.19-MariaDB-0+deb12u1 for ..." or "mysqld Ver
@@ -555,15 +555,15 @@ int maria_detect_version(const struct data_settings *s, const char *server, unsi
 {
         char output[1024];
         unsigned major, minor, patch;
-        struct child_run run = {.argv = (char *[]){(char *)server, "--no-defaults", "--version", NULL},
+        struct child_run run = {.argv = (char *[]){(char *)server, "--no-defaults", "--version", nullptr},
                                 .limit = PROGRAM_TIMEOUT,
                                 .errors = true,
                                 .output = output,
                                 .size = sizeof(output)};
         int r = child_run(&run);
-        const char *at = r == 0 ? strstr(output, " Ver ") : NULL;
+        const char *at = r == 0 ? strstr(output, " Ver ") : nullptr;
 
-        if (at == NULL || sscanf(at, " Ver %4u.%2u.%3u", &major, &minor, &patch) != 3) {
+        if (at == nullptr || sscanf(at, " Ver %4u.%2u.%3u", &major, &minor, &patch) != 3) {
                 text_format(
                         why, DATA_TEXT_SIZE,
                         "cannot determine the version of %s: %s; check that this program runs with --version",

@@ -29,15 +29,15 @@ struct maria_config {
 
 /* Reads the option files with my_print_defaults. Returns 0, or a negative errno with a message in `why`. */
 [[nodiscard]] int maria_config_read(const struct data_settings *s, struct maria_config *ret_config,
-                      char why[static DATA_TEXT_SIZE]);
+                                    char why[static DATA_TEXT_SIZE]);
 /* Sets `socket` for the next start, which depends on a directory that systemd removes with the package's unit. Returns
  * false, and keeps the old value, if the path is too long. */
 bool maria_config_update_socket(const struct data_settings *s, struct maria_config *c);
 
 /* Determines the version of the server program. Rejects the programs and data of another flavor.
  * Returns 0, or a negative errno with a message in `why`. */
-[[nodiscard]] int maria_detect_version(const struct data_settings *s, const char *server, unsigned *ret_version,
-                         char why[static DATA_TEXT_SIZE]);
+[[nodiscard]] int maria_detect_version(const struct data_settings *s, const char *server,
+                                       unsigned *ret_version, char why[static DATA_TEXT_SIZE]);
 
 /* Returns false, with a message in `why`, if an option makes semi-synchronous replication impossible. */
 bool maria_config_is_supported(const struct maria_config *c, char why[static DATA_TEXT_SIZE]);
@@ -52,13 +52,13 @@ struct maria_file_options {
                 const char *value; /* "ON" if the option has no value. */
                 bool has_value;
                 bool ignored; /* haven cancels the effect of this option. */
-        } * option;
+        } *option;
 };
 
 /* Reads all options. The caller must free them with maria_options_free(). Returns 0, or a negative errno with
  * a message in `why`. */
 [[nodiscard]] int maria_options_read(const struct data_settings *s, const struct maria_config *c,
-                       struct maria_file_options *ret_options, char why[static DATA_TEXT_SIZE]);
+                                     struct maria_file_options *ret_options, char why[static DATA_TEXT_SIZE]);
 void maria_options_free(struct maria_file_options *options);
 /* Returns the last value of the option `name`, or NULL if the option files do not set it. */
 const char *maria_option_value(const struct maria_file_options *options, const char *name);
@@ -68,8 +68,8 @@ bool maria_value_is_on(const char *value);
  * be overridden on the command line. If the option files contain any of these, or the unit has MYSQLD_OPTS, the function writes all other
  * options to `path` and returns 1. Returns 0 if they contain none, or a negative errno with a message in
  * `why`. Also updates the members of `config` that may change while haven-data runs. */
-[[nodiscard]] int maria_config_write_filtered(const struct data_settings *s, struct maria_config *config, const char *path,
-                                char why[static DATA_TEXT_SIZE]);
+[[nodiscard]] int maria_config_write_filtered(const struct data_settings *s, struct maria_config *config,
+                                              const char *path, char why[static DATA_TEXT_SIZE]);
 /* Writes an option file that has the server's options, but not the sections for other programs, such as
  * [client]. Returns false with a message in `why` on failure. */
 bool maria_config_write_server_options(const struct data_settings *s, const struct maria_config *config,

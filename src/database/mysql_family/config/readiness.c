@@ -29,10 +29,10 @@ static void handle_job_result(struct data_context *d)
         struct maria_readiness *r = &maria_get_engine(d)->readiness;
 
         r->job_pid = 0;
-        if (d->side_job.name != NULL && strcmp(d->side_job.name, VALIDATION_JOB) == 0) {
+        if (d->side_job.name != nullptr && strcmp(d->side_job.name, VALIDATION_JOB) == 0) {
                 if (maria_option_validation_passed(d, r->config_warning))
                         r->config_warning[0] = '\0';
-        } else if (d->side_job.name != NULL && strcmp(d->side_job.name, CHECKSUM_JOB) == 0 &&
+        } else if (d->side_job.name != nullptr && strcmp(d->side_job.name, CHECKSUM_JOB) == 0 &&
                    (r->config_warning[0] != '\0' ||
                     strncmp(d->side_job.output_tail, r->checksum, sizeof(r->checksum) - 1) != 0)) {
                 text_copy(r->checksum, sizeof(r->checksum), d->side_job.output_tail);
@@ -95,12 +95,12 @@ static void query_binlog_filter(struct maria_engine *m)
 {
         struct maria_readiness *r = &m->readiness;
 
-        if (maria_flavor.binlog_filter_sql == NULL || r->filter_pid == m->state.pid ||
+        if (maria_flavor.binlog_filter_sql == nullptr || r->filter_pid == m->state.pid ||
             (m->state.waiting_commits > 0 && data_now_ms() > m->last_ack_at + RECENT_ACK_MS))
                 return;
         auto_free_result MYSQL_RES *result = maria_query(m, "%s", maria_flavor.binlog_filter_sql);
-        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
-        if (row != NULL) {
+        MYSQL_ROW row = result == nullptr ? nullptr : mysql_fetch_row(result);
+        if (row != nullptr) {
                 const char *only = maria_column_value(result, row, "Binlog_Do_DB");
                 const char *ignored = maria_column_value(result, row, "Binlog_Ignore_DB");
 
@@ -120,10 +120,10 @@ static void check_server_settings(struct data_context *d)
         struct maria_readiness *r = &m->readiness;
         char lacking[MARIA_BIND_ADDRESS_SIZE];
         auto_free_result MYSQL_RES *result = maria_query(m, "%s", maria_flavor.readiness_sql);
-        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
+        MYSQL_ROW row = result == nullptr ? nullptr : mysql_fetch_row(result);
 
         r->next_check = data_now_ms() + CHECK_INTERVAL_MS;
-        if (row != NULL) {
+        if (row != nullptr) {
                 bool has_tls = row[1][0] == '1';
 
                 r->refuses_writes = row[0][0] != '\0';
@@ -138,11 +138,11 @@ static void check_server_settings(struct data_context *d)
                                 lacking);
                 else if (r->server_pid != m->state.pid)
                         r->restart_warning[0] = '\0';
-                if (r->server_pid != m->state.pid && m->sql != NULL)
+                if (r->server_pid != m->state.pid && m->sql != nullptr)
                         maria_record_series(d);
                 r->server_pid = m->state.pid;
                 query_binlog_filter(m);
-                if (maria_flavor.exclude_from_audit != NULL)
+                if (maria_flavor.exclude_from_audit != nullptr)
                         maria_flavor.exclude_from_audit(d);
         }
 }
@@ -156,7 +156,7 @@ void maria_readiness_check(struct data_context *d)
         /* Skip the checks during a role change, so that they do not delay a promotion. */
         bool settled = m->state.responsive && m->prepared_pid == m->state.pid &&
                        (d->desired.goal == DATA_GOAL_PRIMARY) == m->state.is_primary;
-        if (maria_flavor.upgrade_tables != NULL)
+        if (maria_flavor.upgrade_tables != nullptr)
                 maria_flavor.upgrade_tables(d, settled && r->job_pid == 0);
         if (settled) {
                 check_option_files(d);
@@ -201,13 +201,13 @@ void maria_compare_settings(struct data_context *d, uint8_t primary, MYSQL_RES *
         char text[DATA_TEXT_SIZE] = "";
         size_t n = 0;
 
-        if (ours == NULL)
+        if (ours == nullptr)
                 return;
-        for (MYSQL_ROW here, there; (here = mysql_fetch_row(ours)) != NULL;) {
+        for (MYSQL_ROW here, there; (here = mysql_fetch_row(ours)) != nullptr;) {
                 mysql_data_seek(theirs, 0);
-                while ((there = mysql_fetch_row(theirs)) != NULL && strcmp(there[0], here[0]) != 0)
+                while ((there = mysql_fetch_row(theirs)) != nullptr && strcmp(there[0], here[0]) != 0)
                         ;
-                if (there == NULL || strcmp(here[1], there[1]) == 0)
+                if (there == nullptr || strcmp(here[1], there[1]) == 0)
                         continue;
                 if (strcmp(here[0], "plugins") == 0) {
                         n = append_missing_plugins(text, n, there[1], here[1], other);

@@ -42,7 +42,7 @@ static bool is_name_character(char c)
  * text. */
 static void add_installed_plugins(struct maria_cmdline *o, const char *data, const char *file)
 {
-        auto_free char *table = NULL;
+        auto_free char *table = nullptr;
         ssize_t n = file_read_all(PATH_FORMAT("%s/mysql/%s", data, file), PLUGIN_TABLE_SIZE_MAX, &table);
 
         for (ssize_t end = 0, begin; end + 3 <= n; end++) {
@@ -89,13 +89,13 @@ static bool has_validation_passed(const struct data_context *d, int status, cons
         static const char *const signs[] = {"Error while setting value", "unknown variable", "unknown option",
                                             "[ERROR] "};
         const struct maria_engine *m = d->engine_state;
-        const char *at = NULL;
+        const char *at = nullptr;
 
-        if (status == 0 && strstr(output, signs[0]) == NULL)
+        if (status == 0 && strstr(output, signs[0]) == nullptr)
                 return true;
-        for (size_t i = 0; i < ARRAY_SIZE(signs) && at == NULL; i++)
+        for (size_t i = 0; i < ARRAY_SIZE(signs) && at == nullptr; i++)
                 at = strstr(output, signs[i]);
-        if (at == NULL)
+        if (at == nullptr)
                 at = output[0] != '\0' ? output : "the server exited without an error message";
         text_format(why, DATA_TEXT_SIZE, "the server cannot start with the options in %s: %.*s",
                     m->config.file, (int)strcspn(at, "\n"), at);
@@ -144,7 +144,7 @@ bool maria_may_start_program(struct data_context *d)
         struct stat st = {0};
 
         (void)data_file_read(path, text, sizeof(text) - 1);
-        if (data_file_error() != NULL)
+        if (data_file_error() != nullptr)
                 return data_fail(d, "%s", data_file_error());
         if (sscanf(text, "%u.%u", &major, &minor) != 2)
                 return true;
@@ -160,7 +160,7 @@ bool maria_may_start_program(struct data_context *d)
 
 int maria_start_option_validation(struct data_context *d, const char *job)
 {
-        return data_side_job_start(d, job, maria_flavor.build_validation_command(d), NULL);
+        return data_side_job_start(d, job, maria_flavor.build_validation_command(d), nullptr);
 }
 
 bool maria_option_validation_passed(const struct data_context *d, char why[static DATA_TEXT_SIZE])
@@ -170,15 +170,15 @@ bool maria_option_validation_passed(const struct data_context *d, char why[stati
 
 int maria_start_option_checksum(struct data_context *d, const char *job)
 {
-        static const char *const names[] = {"my_print_defaults", NULL};
+        static const char *const names[] = {"my_print_defaults", nullptr};
         char program[DATA_PATH_SIZE], why[DATA_TEXT_SIZE];
 
         if (!maria_find_program(&d->settings, names, program, why))
                 return -ENOENT;
         char script[256];
         size_t n = text_format(script, sizeof(script), "2>&1 \"$@\"");
-        for (size_t i = 0; i < 4 && maria_flavor.option_groups[i] != NULL; i++)
+        for (size_t i = 0; i < 4 && maria_flavor.option_groups[i] != nullptr; i++)
                 n += text_format(script + n, sizeof(script) - n, " %s", maria_flavor.option_groups[i]);
         text_format(script + n, sizeof(script) - n, " | cksum");
-        return data_side_job_start(d, job, build_shell_command(d, script, program, false), NULL);
+        return data_side_job_start(d, job, build_shell_command(d, script, program, false), nullptr);
 }

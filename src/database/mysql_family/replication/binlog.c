@@ -50,9 +50,9 @@ int binlog_find_newest(const char *index, const char *base, char ret_path[static
         char line[BINLOG_PATH_SIZE], last[BINLOG_PATH_SIZE] = "";
         auto_fclose FILE *file = file_open_stream(index);
 
-        if (file == NULL)
+        if (file == nullptr)
                 return -errno;
-        while (fgets(line, sizeof(line), file) != NULL) {
+        while (fgets(line, sizeof(line), file) != nullptr) {
                 line[strcspn(line, "\r\n")] = '\0';
                 if (line[0] != '\0')
                         text_copy(last, sizeof(last), line);
@@ -63,11 +63,11 @@ int binlog_find_newest(const char *index, const char *base, char ret_path[static
                 return -ENOENT;
         const char *slash = strrchr(base, '/');
         const char *name = strrchr(last, '/');
-        if (last[0] == '/' || slash == NULL)
+        if (last[0] == '/' || slash == nullptr)
                 text_copy(ret_path, BINLOG_PATH_SIZE, last);
         else
                 text_format(ret_path, BINLOG_PATH_SIZE, "%.*s/%s", (int)(slash - base), base,
-                            name == NULL ? last : name + 1);
+                            name == nullptr ? last : name + 1);
         return 0;
 }
 
@@ -113,14 +113,14 @@ static int read_gtid(struct binlog_reader *r, uint32_t server, uint32_t size)
                          .sequence = read_little_endian(body, 8)};
         if (!gtid_set_add(&r->end.position, g))
                 return -E2BIG;
-        if (r->history == NULL)
+        if (r->history == nullptr)
                 return 0;
         r->current = get_domain_divergence(r, g.domain);
         /* If the other server has this transaction, it also has all earlier transactions of the domain, so
          * forget the transactions that were recorded as missing so far. */
         if (gtid_history_contains(r->history, g)) {
                 *r->current = (struct domain_divergence){.domain = g.domain};
-                r->current = NULL;
+                r->current = nullptr;
         } else if (r->current->first_offset == 0) {
                 r->current->first_offset = r->offset;
         }
@@ -144,7 +144,7 @@ static int read_gtid_list(struct binlog_reader *r, uint32_t size)
                                                 .sequence = read_little_endian(body + 8, 8)}))
                         return -E2BIG;
         }
-        for (uint8_t i = 0; r->history != NULL && i < r->end.position.count; i++)
+        for (uint8_t i = 0; r->history != nullptr && i < r->end.position.count; i++)
                 get_domain_divergence(r, r->end.position.entry[i].domain)->in_earlier_files =
                         !gtid_history_contains(r->history, r->end.position.entry[i]);
         return 0;
@@ -156,10 +156,10 @@ static const char *skip_comments(const char *at)
 {
         for (;;) {
                 at += strspn(at, " \t\r\n");
-                if (text_starts_with(at, "/*!") && strtoul(at + 3, NULL, 10) < 50700)
+                if (text_starts_with(at, "/*!") && strtoul(at + 3, nullptr, 10) < 50700)
                         at += 3 + strspn(at + 3, "0123456789");
                 else if (text_starts_with(at, "/*") && at[2] != '!' && at[2] != 'M' &&
-                         strstr(at + 2, "*/") != NULL)
+                         strstr(at + 2, "*/") != nullptr)
                         at = strstr(at + 2, "*/") + 2;
                 else if (at[0] == '#' || (text_starts_with(at, "--") && isspace((unsigned char)at[2])))
                         at += strcspn(at, "\n");
@@ -241,7 +241,7 @@ static int read_event(struct binlog_reader *r, const uint8_t head[static EVENT_H
         case EVENT_TYPE_ROTATE:
         case EVENT_TYPE_CHECKPOINT: return 0;
         default:
-                if (r->current != NULL && !r->current->changes_data)
+                if (r->current != nullptr && !r->current->changes_data)
                         r->current->changes_data =
                                 head[4] != EVENT_TYPE_QUERY || !is_maintenance_event(r->file, size);
                 return 0;
@@ -283,10 +283,10 @@ static int read_file(const char *path, struct binlog_reader *r)
 {
         r->end.unclean = true;
         r->file = fopen(path, "re");
-        if (r->file == NULL)
+        if (r->file == nullptr)
                 return -errno;
         /* Use a large buffer, so that seeking from one event to the next rarely needs a disk read. */
-        setvbuf(r->file, NULL, _IOFBF, 1 << 20);
+        setvbuf(r->file, nullptr, _IOFBF, 1 << 20);
         int e = read_events(r);
         fclose(r->file);
         return e;

@@ -11,21 +11,21 @@ static const struct gtid *find_domain(const struct gtid_set *s, uint32_t domain)
         for (uint8_t i = 0; i < s->count; i++)
                 if (s->entry[i].domain == domain)
                         return &s->entry[i];
-        return NULL;
+        return nullptr;
 }
 
 struct gtid gtid_set_get(const struct gtid_set *s, uint32_t domain)
 {
         const struct gtid *last = find_domain(s, domain);
 
-        return last != NULL ? *last : (struct gtid){.domain = domain};
+        return last != nullptr ? *last : (struct gtid){.domain = domain};
 }
 
 bool gtid_set_add(struct gtid_set *s, struct gtid g)
 {
         struct gtid *same = (struct gtid *)find_domain(s, g.domain);
 
-        if (same != NULL) {
+        if (same != nullptr) {
                 if (g.sequence > same->sequence)
                         *same = g;
                 return true;
@@ -121,7 +121,7 @@ bool gtid_set_includes(const struct gtid_set *s, const struct gtid_set *other)
         for (uint8_t i = 0; i < other->count; i++) {
                 const struct gtid *mine = find_domain(s, other->entry[i].domain);
 
-                if (mine == NULL || mine->sequence < other->entry[i].sequence)
+                if (mine == nullptr || mine->sequence < other->entry[i].sequence)
                         return false;
         }
         return true;
@@ -144,7 +144,7 @@ bool gtid_history_next(const char **at, struct gtid *ret)
 
 uint64_t gtid_history_sequence(const char *history, struct gtid of)
 {
-        for (struct gtid last; history != NULL && gtid_history_next(&history, &last);)
+        for (struct gtid last; history != nullptr && gtid_history_next(&history, &last);)
                 if (last.domain == of.domain && last.server == of.server)
                         return last.sequence;
         return 0;
@@ -152,7 +152,7 @@ uint64_t gtid_history_sequence(const char *history, struct gtid of)
 
 bool gtid_history_contains(const char *history, struct gtid g)
 {
-        for (struct gtid last; history != NULL && gtid_history_next(&history, &last);)
+        for (struct gtid last; history != nullptr && gtid_history_next(&history, &last);)
                 if (last.domain == g.domain && last.server == g.server)
                         return last.sequence >= g.sequence;
         return false;
@@ -162,14 +162,14 @@ bool gtid_set_ends_with(const struct gtid_set *s, struct gtid g)
 {
         const struct gtid *last = find_domain(s, g.domain);
 
-        return last != NULL && last->server == g.server && last->sequence == g.sequence;
+        return last != nullptr && last->server == g.server && last->sequence == g.sequence;
 }
 
 bool gtid_set_covers(const struct gtid_set *s, struct gtid g)
 {
         const struct gtid *last = find_domain(s, g.domain);
 
-        return gtid_set_ends_with(s, g) || (last != NULL && last->sequence > g.sequence);
+        return gtid_set_ends_with(s, g) || (last != nullptr && last->sequence > g.sequence);
 }
 
 /* What a history records about one domain. */

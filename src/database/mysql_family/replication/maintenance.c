@@ -53,9 +53,9 @@ static const char *extract_gtids(char *info)
 {
         char *at = strpbrk(info, "['");
 
-        if (at != NULL)
+        if (at != nullptr)
                 at++;
-        else if ((at = strstr(info, "GTID ")) != NULL)
+        else if ((at = strstr(info, "GTID ")) != nullptr)
                 at += strlen("GTID ");
         else
                 return info;
@@ -75,12 +75,12 @@ static enum outcome find_first_file(struct maria_engine *m, MYSQL_RES *files,
                 auto_free_result MYSQL_RES *events = list_events(m, &start, HEADER_EVENTS_MAX);
                 MYSQL_ROW row;
 
-                if (events == NULL)
+                if (events == nullptr)
                         return classify_error(m);
-                while ((row = mysql_fetch_row(events)) != NULL &&
+                while ((row = mysql_fetch_row(events)) != nullptr &&
                        !TEXT_IS_ONE_OF(row[COLUMN_TYPE], "Gtid_list", "Previous_gtids"))
                         ;
-                if (row != NULL && row[COLUMN_INFO] != NULL &&
+                if (row != nullptr && row[COLUMN_INFO] != nullptr &&
                     !filter->includes_wanted(filter->context, extract_gtids(row[COLUMN_INFO]))) {
                         m->search.next = start;
                         return SEARCH_CONTINUES;
@@ -94,9 +94,9 @@ static enum outcome go_to_next_file(struct maria_log_search *s, MYSQL_RES *files
         MYSQL_ROW row;
 
         mysql_data_seek(files, 0);
-        while ((row = mysql_fetch_row(files)) != NULL && strcmp(row[0], s->next.file) != 0)
+        while ((row = mysql_fetch_row(files)) != nullptr && strcmp(row[0], s->next.file) != 0)
                 ;
-        if (row == NULL || (row = mysql_fetch_row(files)) == NULL || s->in_wanted_transaction)
+        if (row == nullptr || (row = mysql_fetch_row(files)) == nullptr || s->in_wanted_transaction)
                 return SEARCH_NOT_FOUND;
         go_to_file(&s->next, row[0]);
         return SEARCH_CONTINUES;
@@ -106,7 +106,7 @@ static enum outcome go_to_next_file(struct maria_log_search *s, MYSQL_RES *files
 static enum outcome examine_event(struct maria_log_search *s, MYSQL_ROW row,
                                   const struct maria_log_filter *filter)
 {
-        char none[] = "", *info = row[COLUMN_INFO] != NULL ? row[COLUMN_INFO] : none;
+        char none[] = "", *info = row[COLUMN_INFO] != nullptr ? row[COLUMN_INFO] : none;
 
         if (s->in_wanted_transaction) {
                 s->in_wanted_transaction = false;
@@ -130,16 +130,16 @@ static enum outcome read_page(struct maria_engine *m, const struct maria_log_fil
         enum outcome outcome = SEARCH_CONTINUES;
         unsigned count = 0;
 
-        if (events == NULL)
+        if (events == nullptr)
                 return classify_error(m);
-        for (MYSQL_ROW row; outcome == SEARCH_CONTINUES && (row = mysql_fetch_row(events)) != NULL;) {
+        for (MYSQL_ROW row; outcome == SEARCH_CONTINUES && (row = mysql_fetch_row(events)) != nullptr;) {
                 if (++count < PAGE_EVENTS) {
                         outcome = examine_event(s, row, filter);
                         continue;
                 }
-                uint64_t offset = strtoull(row[COLUMN_OFFSET], NULL, 10);
+                uint64_t offset = strtoull(row[COLUMN_OFFSET], nullptr, 10);
                 if (offset <= s->next.offset)
-                        offset = strtoull(row[COLUMN_END], NULL, 10);
+                        offset = strtoull(row[COLUMN_END], nullptr, 10);
                 if (offset <= s->next.offset)
                         return SEARCH_NOT_FOUND;
                 s->next.offset = offset;
@@ -155,7 +155,7 @@ static enum outcome search_briefly(struct maria_engine *m, const struct maria_lo
         struct maria_log_search *s = &m->search;
         enum outcome outcome = SEARCH_CONTINUES;
 
-        if (files == NULL)
+        if (files == nullptr)
                 return classify_error(m);
         if (s->next.file[0] == '\0')
                 s->next = s->checkpoint;

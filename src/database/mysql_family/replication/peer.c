@@ -58,11 +58,11 @@ static void handle_connect_failure(struct data_context *d, struct maria_peer *p)
         struct maria_connection_refusal *r = &m->refusal[node];
         unsigned code = mysql_errno(p->sql);
         bool lacks_tls = code == ER_ACCESS_DENIED_ERROR && d->settings.tls != DATA_TLS_PREFER &&
-                         mysql_get_ssl_cipher(p->sql) == NULL;
+                         mysql_get_ssl_cipher(p->sql) == nullptr;
 
         /* If the server rejects a blocked host before the TLS handshake, the library reports a generic error,
          * and the server's error code appears only in the message. */
-        if (code == CR_CONNECTION_ERROR && strstr(mysql_error(p->sql), "1129 - ") != NULL)
+        if (code == CR_CONNECTION_ERROR && strstr(mysql_error(p->sql), "1129 - ") != nullptr)
                 code = ER_HOST_IS_BLOCKED;
         if (code >= CR_MIN_ERROR && code <= CR_MAX_ERROR && code != CR_SSL_CONNECTION_ERROR) {
                 *r = (struct maria_connection_refusal){0};
@@ -90,7 +90,7 @@ static void handle_connect_progress(struct data_context *d, struct maria_peer *p
 
         if (p->wait_events != 0)
                 return;
-        if (done == NULL) {
+        if (done == nullptr) {
                 handle_connect_failure(d, p);
                 return;
         }
@@ -111,10 +111,10 @@ static void connect_to_peer(struct data_context *d, uint8_t node)
          * replication-tls = require, the server enforces TLS instead, through REQUIRE SSL on haven's
          * accounts. */
         my_bool use_tls = 1, verify = d->settings.tls == DATA_TLS_VERIFY;
-        MYSQL *done = NULL;
+        MYSQL *done = nullptr;
 
-        p->sql = mysql_init(NULL);
-        if (p->sql == NULL)
+        p->sql = mysql_init(nullptr);
+        if (p->sql == nullptr)
                 return;
         mysql_options(p->sql, MYSQL_OPT_NONBLOCK, 0);
         mysql_options(p->sql, MYSQL_OPT_PROTOCOL, &tcp);
@@ -134,8 +134,8 @@ static void connect_to_peer(struct data_context *d, uint8_t node)
         maria_account_name(&d->settings, MARIA_ASYNC_USER_PREFIX, d->settings.self, m->account);
         p->started_at = data_now_ms();
         p->state = PEER_CONNECTING;
-        p->wait_events = mysql_real_connect_start(&done, p->sql, to->address, m->account, m->password, NULL,
-                                                  maria_node_port(d, node), NULL, 0);
+        p->wait_events = mysql_real_connect_start(&done, p->sql, to->address, m->account, m->password,
+                                                  nullptr, maria_node_port(d, node), nullptr, 0);
         handle_connect_progress(d, p, done);
 }
 
@@ -155,7 +155,7 @@ static void send_peer_query(struct data_context *d, struct maria_peer *p, bool o
 
 static void handle_query_result(struct data_context *d, struct maria_peer *p, MYSQL_RES *result, bool owner)
 {
-        if (result == NULL) {
+        if (result == nullptr) {
                 disconnect_peer(p);
                 return;
         }
@@ -218,8 +218,8 @@ static void make_nonblocking(MYSQL *sql)
  * closed. */
 static bool advance_peer_io(struct data_context *d, struct maria_peer *p, bool owner)
 {
-        MYSQL_RES *result = NULL;
-        MYSQL *done = NULL;
+        MYSQL_RES *result = nullptr;
+        MYSQL *done = nullptr;
         bool awaited = maria_peer_needs_fast_poll(d, (uint8_t)(p - maria_get_engine(d)->peer));
         int failed = 0, now = p->wait_events == 0 ? 0 : poll_ready_events(p, awaited);
 
@@ -229,13 +229,13 @@ static bool advance_peer_io(struct data_context *d, struct maria_peer *p, bool o
         case PEER_CONNECTING:
                 p->wait_events = mysql_real_connect_cont(&done, p->sql, now);
                 handle_connect_progress(d, p, done);
-                return p->sql != NULL;
+                return p->sql != nullptr;
         case PEER_READY:
                 if (data_now_ms() < p->last_response + (awaited ? FAST_POLL_INTERVAL_MS : POLL_INTERVAL_MS))
                         return false;
                 make_nonblocking(p->sql);
                 send_peer_query(d, p, owner);
-                return p->sql != NULL;
+                return p->sql != nullptr;
         case PEER_QUERYING:
                 if (p->wait_events != 0)
                         p->wait_events = mysql_real_query_cont(&failed, p->sql, now);
@@ -249,12 +249,12 @@ static bool advance_peer_io(struct data_context *d, struct maria_peer *p, bool o
                 p->wait_events = mysql_store_result_start(&result, p->sql);
                 if (p->wait_events == 0)
                         handle_query_result(d, p, result, owner);
-                return p->sql != NULL;
+                return p->sql != nullptr;
         case PEER_READING:
                 p->wait_events = mysql_store_result_cont(&result, p->sql, now);
                 if (p->wait_events == 0)
                         handle_query_result(d, p, result, owner);
-                return p->sql != NULL;
+                return p->sql != nullptr;
         default: return false;
         }
 }
@@ -270,11 +270,11 @@ void maria_poll_peers(struct data_context *d, uint64_t peers)
                 p->is_primary = p->is_primary && wanted && d->observed.role != DATA_ROLE_PRIMARY;
                 if (!wanted && m->refusal[node].code != 0)
                         m->refusal[node] = (struct maria_connection_refusal){0};
-                if (!wanted && p->sql != NULL && p->state == PEER_READY)
+                if (!wanted && p->sql != nullptr && p->state == PEER_READY)
                         disconnect_peer(p);
-                if (wanted && p->sql == NULL && data_now_ms() >= p->next_poll)
+                if (wanted && p->sql == nullptr && data_now_ms() >= p->next_poll)
                         connect_to_peer(d, node);
-                while (p->sql != NULL && advance_peer_io(d, p, d->observed.role != DATA_ROLE_PRIMARY))
+                while (p->sql != nullptr && advance_peer_io(d, p, d->observed.role != DATA_ROLE_PRIMARY))
                         ;
         }
 }

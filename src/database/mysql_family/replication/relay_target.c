@@ -48,15 +48,16 @@ const char *maria_check_target(struct data_context *d, uint32_t target)
 {
         bool is_applying = d->replay_target == 0 && !data_pause_is_active();
 
-        return is_applying && (int64_t)target + d->desired.delay <= (int64_t)time(NULL) ? DATA_TARGET_PASSED
-                                                                                        : NULL;
+        return is_applying && (int64_t)target + d->desired.delay <= (int64_t)time(nullptr)
+                       ? DATA_TARGET_PASSED
+                       : nullptr;
 }
 
 static unsigned long applier_file(const struct maria_slave_status *s)
 {
         const char *dot = strrchr(s->relay_file, '.');
 
-        return dot == NULL ? 0 : strtoul(dot + 1, NULL, 10);
+        return dot == nullptr ? 0 : strtoul(dot + 1, nullptr, 10);
 }
 
 static bool is_applied(const struct maria_slave_status *s)
@@ -73,7 +74,7 @@ static enum data_step_result search_file(struct data_context *d, const char *nam
         char magic[sizeof(MAGIC)] = "";
         struct event_header h;
 
-        if (file == NULL)
+        if (file == nullptr)
                 return data_fail_step(d, "cannot read the relay log %s: %s", name, strerror(errno));
         /* A file is complete if it had a successor before it was read. */
         bool is_last = !data_file_may_exist(

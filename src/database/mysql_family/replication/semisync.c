@@ -294,14 +294,14 @@ enum data_step_result maria_update_sync_set(struct data_context *d)
          * its account changes. */
         if (pause_writes_for_external_replica(d))
                 return DATA_STEP_NEXT;
-        if (maria_flavor.break_strict_deadlock != NULL && maria_flavor.break_strict_deadlock(d))
+        if (maria_flavor.break_strict_deadlock != nullptr && maria_flavor.break_strict_deadlock(d))
                 return DATA_STEP_PENDING;
         return update_sync_replica(d);
 }
 
 enum data_step_result maria_serve(struct data_context *d)
 {
-        if (maria_flavor.serve_copies != NULL)
+        if (maria_flavor.serve_copies != nullptr)
                 maria_flavor.serve_copies(d);
         maria_set_primary_status(d);
         for (uint8_t node = 0; node < DATA_NODES_MAX; node++)

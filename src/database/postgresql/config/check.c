@@ -15,11 +15,11 @@ static void print_override(const char *name, const char *was, const struct pg_co
         char line[8192];
         size_t n = text_format(line, sizeof(line), "haven overrides %s = '%s' ", name, was);
 
-        if (user == NULL)
+        if (user == nullptr)
                 n += text_format(line + n, sizeof(line) - n, "(the default)");
         else
                 n += text_format(line + n, sizeof(line) - n, "(%s line %u)", user->file, user->line);
-        if (value != NULL)
+        if (value != nullptr)
                 n += text_format(line + n, sizeof(line) - n, " with '%s'", value);
         text_format(line + n, sizeof(line) - n, ", because %s", why);
         puts(text_sanitize(line));
@@ -29,22 +29,24 @@ static void print_overridden_settings(const struct data_context *d)
 {
         static const char durable[] = "a failover must not lose acknowledged commits";
         const struct pg_conf *conf = &pg_get_engine(d)->files.conf;
-        const struct pg_overrides *all = pg_overrides_compute(d, NULL);
+        const struct pg_overrides *all = pg_overrides_compute(d, nullptr);
         const struct pg_conf_entry *fsync = pg_conf_find(conf, "fsync"),
                                    *commit = pg_conf_find(conf, "synchronous_commit");
 
         for (const struct pg_override *o = all->item; o < all->item + all->count; o++)
-                if (o->differs && o->reason != NULL)
+                if (o->differs && o->reason != nullptr)
                         print_override(o->name, o->original, o->user_entry, o->value, o->reason);
-        if (fsync != NULL && !pg_conf_is_on(fsync->value))
+        if (fsync != nullptr && !pg_conf_is_on(fsync->value))
                 print_override(fsync->name, fsync->value, fsync, "on", durable);
-        if (commit != NULL && !pg_conf_is_on(commit->value) && strcasecmp(commit->value, "remote_apply") != 0)
+        if (commit != nullptr && !pg_conf_is_on(commit->value) &&
+            strcasecmp(commit->value, "remote_apply") != 0)
                 print_override(commit->name, commit->value, commit, "on", durable);
         for (const struct pg_conf_entry *e = conf->entry; e < conf->entry + conf->count; e++)
                 if (pg_conf_is_role_parameter(e->name) && e->value[0] != '\0' &&
                     !(e->in_auto_conf && conf->legacy))
                         print_override(
-                                e->name, strcmp(e->name, "primary_conninfo") == 0 ? "..." : e->value, e, NULL,
+                                e->name, strcmp(e->name, "primary_conninfo") == 0 ? "..." : e->value, e,
+                                nullptr,
                                 strcmp(e->name, PG_SYNC_SLOTS_PARAMETER) == 0 && !e->in_auto_conf
                                         ? "haven lists the slots of the synchronous replicas; names that do not begin with " PG_SLOT_PREFIX
                                           " are kept"
@@ -59,7 +61,7 @@ static void check_hba_rules(const struct data_context *d)
         const char *user = d->settings.user;
 
         pg_hba_path(d, path);
-        if (text == NULL) {
+        if (text == nullptr) {
                 printf("incompatible: cannot read %s: %s\n", path, strerror(error));
                 return;
         }
@@ -107,9 +109,9 @@ static void check_command_line_option(const struct data_context *d, char *option
         char *value = text_sanitize(option);
         char *name = strsep(&value, "=");
 
-        for (char *c = name; (c = strchr(c, '-')) != NULL;)
+        for (char *c = name; (c = strchr(c, '-')) != nullptr;)
                 *c = '_';
-        if (value == NULL || strcmp(pg_conf_value(&pg->files.conf, name, ""), value) == 0 ||
+        if (value == nullptr || strcmp(pg_conf_value(&pg->files.conf, name, ""), value) == 0 ||
             pg_conf_is_role_parameter(name) || strcmp(name, "external_pid_file") == 0)
                 return;
         if (strcmp(name, "config_file") == 0) {
@@ -137,21 +139,21 @@ static void check_command_line(const struct data_context *d)
                        {'B', "shared_buffers="},
                        {'S', "work_mem="}};
         char option[2048], *text = pg_conf_load_text(PG_DATA_PATH(d, "postmaster.opts"));
-        char *at =
-                text == NULL || pg_get_engine(d)->files.conf.legacy || strstr(text, PG_MAIN_CONF_FILE) != NULL
-                        ? NULL
-                        : text;
+        char *at = text == nullptr || pg_get_engine(d)->files.conf.legacy ||
+                                   strstr(text, PG_MAIN_CONF_FILE) != nullptr
+                           ? nullptr
+                           : text;
         const char *word;
 
-        while (strsep(&at, "\"") != NULL && (word = strsep(&at, "\"")) != NULL)
+        while (strsep(&at, "\"") != nullptr && (word = strsep(&at, "\"")) != nullptr)
                 for (size_t i = 0; i < ARRAY_SIZE(options); i++) {
                         if (word[0] != '-' || word[1] != options[i].letter)
                                 continue;
                         const char *value = word + 2;
-                        if (value[0] == '\0' && strsep(&at, "\"") != NULL)
+                        if (value[0] == '\0' && strsep(&at, "\"") != nullptr)
                                 value = strsep(&at, "\"");
                         text_format(option, sizeof(option), "%s%s", options[i].prefix,
-                                    value == NULL ? "" : value);
+                                    value == nullptr ? "" : value);
                         check_command_line_option(d, option);
                 }
         free(text);
@@ -162,7 +164,7 @@ static void check_apply_delay(const struct data_context *d)
         const struct pg_conf_entry *e =
                 pg_conf_find(&pg_get_engine(d)->files.conf, "recovery_min_apply_delay");
 
-        if (e != NULL && strtod(e->value, NULL) > 0)
+        if (e != nullptr && strtod(e->value, nullptr) > 0)
                 printf("incompatible: recovery_min_apply_delay is set in %s line %u; remove the "
                        "parameter, because a switchover requires a replica that is up to date. For a "
                        "delayed replica, set 'delay' in haven.conf instead\n",
@@ -175,7 +177,7 @@ static void check_maintenance_database(PGconn *conn)
                 conn,
                 "select from pg_database where datname = 'postgres' and datallowconn and datconnlimit <> 0");
 
-        if (r != NULL && PQntuples(r) == 0)
+        if (r != nullptr && PQntuples(r) == 0)
                 puts("incompatible: replicas connect to the database postgres, which is missing or allows no connections; create it, or run ALTER DATABASE postgres ALLOW_CONNECTIONS true CONNECTION LIMIT -1");
 }
 
@@ -212,10 +214,10 @@ static void check_running_server(struct data_context *d)
                        "not lose rows that the subscription has received\n",
                        text_sanitize(why));
         }
-        if (conn == NULL && strstr(why, "role \"") != NULL)
+        if (conn == nullptr && strstr(why, "role \"") != nullptr)
                 printf("incompatible: haven needs a superuser named %s that can log in: %s\n",
                        d->settings.user, why);
-        else if (conn == NULL)
+        else if (conn == nullptr)
                 printf("cannot connect to the running server, so its roles, subscriptions and access rules are not checked: %s\n",
                        why);
         else if (strcmp(PQparameterStatus(conn, "is_superuser") ?: "on", "on") != 0)

@@ -28,9 +28,9 @@ struct config_snapshot {
 
 static bool query_config_snapshot(PGconn *conn, struct config_snapshot *f)
 {
-        return (f->settings = pg_select(conn, settings_sql)) != NULL &&
-               (f->extensions = pg_select(conn, extensions_sql)) != NULL &&
-               (f->rules = pg_select(conn, hba_rules_sql)) != NULL;
+        return (f->settings = pg_select(conn, settings_sql)) != nullptr &&
+               (f->extensions = pg_select(conn, extensions_sql)) != nullptr &&
+               (f->rules = pg_select(conn, hba_rules_sql)) != nullptr;
 }
 
 static void free_config_snapshot(struct config_snapshot *f)
@@ -72,11 +72,11 @@ static void compare_overridden_settings(struct data_context *d, const PGresult *
 
         for (int k = 0; k < PQntuples(theirs); k++) {
                 const char *name = pg_get_string(theirs, k, 0);
-                const char *values[] = {name, pg_conf_value(&pg->files.conf, name, NULL)};
+                const char *values[] = {name, pg_conf_value(&pg->files.conf, name, nullptr)};
 
-                if ((values[1] == NULL && !pg_get_bool(theirs, k, 2)) || pg_find_row(ours, name) != -1)
+                if ((values[1] == nullptr && !pg_get_bool(theirs, k, 2)) || pg_find_row(ours, name) != -1)
                         continue;
-                auto_pqclear PGresult *r = pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 2, values, NULL);
+                auto_pqclear PGresult *r = pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 2, values, nullptr);
                 if (PQntuples(r) != 1 || strcmp(pg_get_string(r, 0, 0), pg_get_string(theirs, k, 4)) == 0)
                         continue;
                 text_format(text, sizeof(text), "%s (%s here, %s there)", name, pg_get_string(r, 0, 0),

@@ -29,7 +29,7 @@ static void override_unsafe_settings(struct data_context *d)
         char text[PG_WARNING_SIZE] = "";
         size_t n = 0;
 
-        if (r == NULL)
+        if (r == nullptr)
                 return;
         pg_get_engine(d)->durability_checked = true;
         for (int i = 0; i < PQntuples(r); i++) {
@@ -99,7 +99,7 @@ static void warn_about_unsafe_settings(struct data_context *d)
                 pg_set_warning(d, PG_WARN_UNSAFE_COMMITS,
                                "a failover can lose acknowledged commits, because synchronous_commit is %s",
                                pg_name_list_format(&names, text));
-        else if (r != NULL)
+        else if (r != nullptr)
                 pg_clear_warning(d, PG_WARN_UNSAFE_COMMITS);
 }
 

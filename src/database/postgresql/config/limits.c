@@ -26,7 +26,7 @@ unsigned int pg_limits_above_configured_mask(const struct data_context *d)
 
         for (int i = 0; i < PG_LIMIT_COUNT; i++)
                 if (pg_read_cmdline_option(d, pg_limit_name(i), text, sizeof(text)) &&
-                    strtoul(text, NULL, 10) > pg_limit_configured_value(d, i))
+                    strtoul(text, nullptr, 10) > pg_limit_configured_value(d, i))
                         raised |= 1U << i;
         return raised;
 }
@@ -39,9 +39,9 @@ static bool has_limit_below_primary(struct data_context *d)
         for (int i = 0; i < PG_LIMIT_COUNT && !below; i++) {
                 const char *name = pg_limit_name(i);
                 auto_pqclear PGresult *r =
-                        pg_query(pg->conn, DATA_TIMEOUT_MS, "select current_setting($1)", 1, &name, NULL);
+                        pg_query(pg->conn, DATA_TIMEOUT_MS, "select current_setting($1)", 1, &name, nullptr);
 
-                below = r != NULL && pg_get_number(r, 0, 0) < pg_limit_in_control_file(&pg->control, i);
+                below = r != nullptr && pg_get_number(r, 0, 0) < pg_limit_in_control_file(&pg->control, i);
         }
         return below;
 }
@@ -78,8 +78,13 @@ static bool primary_was_shut_down(struct data_context *d)
         auto_pqclear PGresult *r = pg_select(pg->conn, sql);
         uint64_t end = pg->state.position, segment = pg_get_number(r, 0, 1);
         char timeline[32], from[48], to[48], output[16384];
-        char *argv[] = {
-                PG_PROGRAM_PATH(d, "pg_waldump"), "-p", PG_DATA_PATH(d, "pg_wal"), timeline, from, to, NULL};
+        char *argv[] = {PG_PROGRAM_PATH(d, "pg_waldump"),
+                        "-p",
+                        PG_DATA_PATH(d, "pg_wal"),
+                        timeline,
+                        from,
+                        to,
+                        nullptr};
 
         text_format(timeline, sizeof(timeline), "--timeline=%s", pg_get_string(r, 0, 0));
         if (segment == 0 || end == 0)
@@ -90,10 +95,10 @@ static bool primary_was_shut_down(struct data_context *d)
         text_format(to, sizeof(to), "--end=%X/%X", (unsigned int)(end >> 32), (unsigned int)end);
         if (!pg_run_and_capture(argv, output, sizeof(output), DATA_TIMEOUT_MS))
                 return false;
-        const char *last = NULL;
-        for (const char *at = output; (at = strstr(at, "rmgr: ")) != NULL; at++)
+        const char *last = nullptr;
+        for (const char *at = output; (at = strstr(at, "rmgr: ")) != nullptr; at++)
                 last = at;
-        return last != NULL && strstr(last, "desc: CHECKPOINT_SHUTDOWN") != NULL;
+        return last != nullptr && strstr(last, "desc: CHECKPOINT_SHUTDOWN") != nullptr;
 }
 
 /* No restart is planned if the configuration files are known to be invalid, or if a restart has already

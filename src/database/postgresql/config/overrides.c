@@ -48,7 +48,7 @@ static void add_override(const struct data_context *d, const char *name, const c
                          const char *value, enum override_mode place, const char *why)
 {
         const struct pg_conf_entry *user = pg_conf_find(get_user_conf(d), name);
-        const char *was = user == NULL ? fallback : user->value;
+        const char *was = user == nullptr ? fallback : user->value;
         bool same = strcmp(value, "on") == 0 ? pg_conf_is_on(was) : strcmp(value, was) == 0;
 
         if ((same && place != OVERRIDE_ALWAYS) || overrides.count == PG_OVERRIDES_MAX)
@@ -59,7 +59,7 @@ static void add_override(const struct data_context *d, const char *name, const c
                                   .user_entry = user,
                                   .in_file = place == OVERRIDE_IF_DIFFERENT,
                                   .on_command_line = place != OVERRIDE_IF_DIFFERENT ||
-                                                     (user != NULL && user->in_auto_conf),
+                                                     (user != nullptr && user->in_auto_conf),
                                   .differs = !same};
         text_copy(o->value, sizeof(o->value), value);
         text_copy(o->original, sizeof(o->original), was);
@@ -121,7 +121,7 @@ static void override_connection_settings(const struct data_context *d)
         if (!pg_conf_next_item(&sockets, item, sizeof(item)))
                 add_override(d, "unix_socket_directories", "", s->data, OVERRIDE_IF_DIFFERENT,
                              "haven connects through a Unix socket");
-        add_override(d, "hba_file", "", PG_DATA_PATH(d, PG_HBA_FILE), OVERRIDE_IF_DIFFERENT, NULL);
+        add_override(d, "hba_file", "", PG_DATA_PATH(d, PG_HBA_FILE), OVERRIDE_IF_DIFFERENT, nullptr);
 }
 
 static uint32_t count_nodes(const struct data_context *d)
@@ -166,9 +166,10 @@ static void override_max_settings(const struct data_context *d, const struct pg_
 
                 add_numeric_override(d, limit_parameters[i].name, limit_parameters[i].fallback, wanted,
                                      OVERRIDE_IF_DIFFERENT, "the replicas need WAL senders");
-                if (control != NULL && pg_limit_in_control_file(control, i) > wanted)
+                if (control != nullptr && pg_limit_in_control_file(control, i) > wanted)
                         add_numeric_override(d, limit_parameters[i].name, limit_parameters[i].fallback,
-                                             pg_limit_in_control_file(control, i), OVERRIDE_THIS_START, NULL);
+                                             pg_limit_in_control_file(control, i), OVERRIDE_THIS_START,
+                                             nullptr);
         }
         if (pg_conf_number(get_user_conf(d), "max_replication_slots", 10) < count_nodes(d))
                 add_numeric_override(d, "max_replication_slots", 10, count_nodes(d), OVERRIDE_IF_DIFFERENT,
@@ -194,12 +195,12 @@ static void override_wal_retention(const struct data_context *d)
         if (statvfs(d->settings.data, &disk) == 0)
                 whole = (unsigned long long)disk.f_blocks * disk.f_frsize / MIB;
         text_format(text, sizeof(text), "%lluMB", clamp(whole / 50, 128, 1024));
-        if (keep == NULL ||
+        if (keep == nullptr ||
             (!keep->in_auto_conf && pg_conf_parse_megabytes(keep->value) < pg_conf_parse_megabytes(text)))
                 add_override(d, "wal_keep_size", "0", text, OVERRIDE_IF_DIFFERENT,
                              "a former primary needs its recent WAL to rejoin without a full copy");
         text_format(text, sizeof(text), "%lluMB", clamp(whole / 10, 256, 65536));
-        if (pg_conf_find(get_user_conf(d), "max_slot_wal_keep_size") == NULL)
+        if (pg_conf_find(get_user_conf(d), "max_slot_wal_keep_size") == nullptr)
                 add_override(
                         d, "max_slot_wal_keep_size", "-1", text, OVERRIDE_IF_DIFFERENT,
                         "WAL kept for a failed node must not fill the disk. The limit also applies to your own replication slots; to change it, set the parameter in postgresql.conf");
@@ -252,14 +253,14 @@ const struct pg_override *pg_override_find(const struct pg_overrides *all, const
         for (size_t i = 0; i < all->count; i++)
                 if (strcmp(all->item[i].name, name) == 0)
                         return &all->item[i];
-        return NULL;
+        return nullptr;
 }
 
 bool pg_is_same_file(const char *a, const char *b)
 {
         char x[PATH_MAX], y[PATH_MAX];
 
-        return realpath(a, x) != NULL && realpath(b, y) != NULL && strcmp(x, y) == 0;
+        return realpath(a, x) != nullptr && realpath(b, y) != nullptr && strcmp(x, y) == 0;
 }
 
 bool pg_config_prevents_start(const struct data_context *d, char to[static DATA_TEXT_SIZE])
@@ -267,7 +268,7 @@ bool pg_config_prevents_start(const struct data_context *d, char to[static DATA_
         const struct pg_conf_entry *e = pg_conf_find(get_user_conf(d), "data_directory");
         char path[PG_PATH_SIZE];
 
-        if (e != NULL && !e->in_auto_conf && !pg_is_same_file(e->value, d->settings.data)) {
+        if (e != nullptr && !e->in_auto_conf && !pg_is_same_file(e->value, d->settings.data)) {
                 text_format(
                         to, DATA_TEXT_SIZE,
                         "data_directory is %s in %s line %u, but the setting 'data' in haven.conf is %s; set both to the same directory",

@@ -57,9 +57,9 @@ int pg_conf_write_if_changed(const char *path, const char *text)
         auto_free char *old = pg_conf_load_text(path);
 
         /* A file that another user has replaced stays unreadable. */
-        if (old == NULL && errno != ENOENT && errno != EACCES && errno != EFBIG)
+        if (old == nullptr && errno != ENOENT && errno != EACCES && errno != EFBIG)
                 return -errno;
-        if (old != NULL && strcmp(old, text) == 0)
+        if (old != nullptr && strcmp(old, text) == 0)
                 return 0;
         int r = file_replace(path, text, strlen(text), 0600);
         return r == 0 ? 1 : r;
@@ -92,7 +92,7 @@ static char decode_escape(char **at)
         if (digits > 0)
                 return (char)octal;
         char c = *(*at)++;
-        if (letter != NULL)
+        if (letter != nullptr)
                 c = meanings[letter - letters];
         return c;
 }
@@ -144,7 +144,7 @@ static void add_entry(struct pg_conf *conf, const char *name, const char *value,
         struct pg_conf_entry e = {
                 .name = strdup(name), .value = strdup(value), .file = strdup(file), .line = line};
 
-        if (more == NULL || e.name == NULL || e.value == NULL || e.file == NULL)
+        if (more == nullptr || e.name == nullptr || e.value == nullptr || e.file == nullptr)
                 abort();
         conf->entry = more;
         conf->entry[conf->count++] = e;
@@ -164,7 +164,7 @@ static int compare_by_name(const struct dirent **a, const struct dirent **b)
 
 static void read_directory(struct pg_conf *conf, const char *directory, int depth)
 {
-        auto_free struct dirent **names = NULL;
+        auto_free struct dirent **names = nullptr;
         int n = scandir(directory, &names, is_conf_file, compare_by_name);
 
         conf->incomplete |= n == -1;
@@ -184,7 +184,7 @@ static void parse_line(struct pg_conf *conf, char *text, const char *file, unsig
         for (char *c = name; *c != '\0' && !conf->keeps_case; c++)
                 *c = (char)tolower((unsigned char)*c);
         text_format(path, sizeof(path), "%.*s%s",
-                    value[0] == '/' || slash == NULL ? 0 : (int)(slash + 1 - file), file, value);
+                    value[0] == '/' || slash == nullptr ? 0 : (int)(slash + 1 - file), file, value);
         if (strcmp(name, "include_dir") == 0)
                 read_directory(conf, path, depth + 1);
         else if (strcmp(name, "include") == 0 || strcmp(name, "include_if_exists") == 0)
@@ -201,9 +201,9 @@ static void read_file(struct pg_conf *conf, const char *path, bool optional, int
                 return;
         char *text = pg_conf_load_text(path), *at = text, *line;
 
-        conf->incomplete |= text == NULL && !optional;
-        conf->digest = (conf->digest * 31 + text_hash(path)) * 31 + (text == NULL ? 0 : text_hash(text));
-        for (unsigned int number = 1; (line = strsep(&at, "\n")) != NULL; number++)
+        conf->incomplete |= text == nullptr && !optional;
+        conf->digest = (conf->digest * 31 + text_hash(path)) * 31 + (text == nullptr ? 0 : text_hash(text));
+        for (unsigned int number = 1; (line = strsep(&at, "\n")) != nullptr; number++)
                 parse_line(conf, line, path, number, depth);
         free(text);
 }
@@ -223,7 +223,7 @@ void pg_conf_read(struct pg_conf *conf, const char *file, const char *data)
         conf->digest += conf->incomplete;
         for (size_t i = first; i < conf->count; i++)
                 conf->legacy |= strcmp(conf->entry[i].name, "hba_file") == 0 &&
-                                strstr(conf->entry[i].value, "/haven_hba.conf") != NULL;
+                                strstr(conf->entry[i].value, "/haven_hba.conf") != nullptr;
         for (size_t i = first; i < conf->count; i++) {
                 struct pg_conf_entry *e = &conf->entry[i];
 
@@ -246,16 +246,16 @@ static bool is_obsolete_line(const struct pg_conf *conf, const char *path, unsig
 int pg_conf_remove_obsolete(const struct pg_conf *conf, const char *data)
 {
         const char *path = PATH_FORMAT("%s/" PG_AUTO_CONF_FILE, data);
-        auto_free char *old = pg_conf_load_text(path), *new = NULL;
+        auto_free char *old = pg_conf_load_text(path), *new = nullptr;
         char *at = old, *line;
         size_t size;
 
-        if (old == NULL)
+        if (old == nullptr)
                 return errno == ENOENT ? 0 : -errno;
         FILE *to = memory_stream_open(&new, &size);
-        for (unsigned int number = 1; (line = strsep(&at, "\n")) != NULL; number++)
+        for (unsigned int number = 1; (line = strsep(&at, "\n")) != nullptr; number++)
                 if (!is_obsolete_line(conf, path, number))
-                        fprintf(to, "%s%s", line, at == NULL ? "" : "\n");
+                        fprintf(to, "%s%s", line, at == nullptr ? "" : "\n");
         return fclose(to) == 0 ? pg_conf_write_if_changed(path, new) : -ENOMEM;
 }
 
@@ -282,14 +282,14 @@ const struct pg_conf_entry *pg_conf_find(const struct pg_conf *conf, const char 
         for (size_t i = conf->count; i > 0; i--)
                 if (!conf->entry[i - 1].obsolete && strcasecmp(conf->entry[i - 1].name, name) == 0)
                         return &conf->entry[i - 1];
-        return NULL;
+        return nullptr;
 }
 
 const char *pg_conf_value(const struct pg_conf *conf, const char *name, const char *fallback)
 {
         const struct pg_conf_entry *e = pg_conf_find(conf, name);
 
-        return e == NULL ? fallback : e->value;
+        return e == nullptr ? fallback : e->value;
 }
 
 uint32_t pg_conf_number(const struct pg_conf *conf, const char *name, uint32_t fallback)
@@ -297,19 +297,19 @@ uint32_t pg_conf_number(const struct pg_conf *conf, const char *name, uint32_t f
         const struct pg_conf_entry *e = pg_conf_find(conf, name);
         char *end;
 
-        if (e == NULL)
+        if (e == nullptr)
                 return fallback;
         unsigned long number = strtoul(e->value, &end, 0);
         if (*end != '.' && *end != 'e' && *end != 'E')
                 return (uint32_t)number;
-        double real = strtod(e->value, NULL);
+        double real = strtod(e->value, nullptr);
         return real >= 0 && real < INT_MAX ? (uint32_t)(real + 0.5) : fallback;
 }
 
 /* PostgreSQL accepts any unique prefix of a Boolean value. */
 bool pg_conf_is_on(const char *value)
 {
-        return strcasecmp(value, "on") == 0 || (value[0] != '\0' && strchr("tTyY1", value[0]) != NULL);
+        return strcasecmp(value, "on") == 0 || (value[0] != '\0' && strchr("tTyY1", value[0]) != nullptr);
 }
 
 double pg_conf_parse_megabytes(const char *value)
@@ -335,7 +335,7 @@ bool pg_conf_next_item(const char **at, char *to, size_t size)
                 return false;
         item += *item == '"';
         *at = item + n + (item[n] == '"');
-        while (n > 0 && strchr(WHITESPACE, item[n - 1]) != NULL)
+        while (n > 0 && strchr(WHITESPACE, item[n - 1]) != nullptr)
                 n--;
         text_format(to, size, "%.*s", (int)n, item);
         return true;

@@ -86,9 +86,9 @@ static bool find_unbound_address(const struct data_context *d, char to[static IP
 
         for (size_t i = 0; i < s->virtual_ips.count; i++)
                 if (!is_listening(d, &s->virtual_ips.ip[i]))
-                        return ip_format(&s->virtual_ips.ip[i], to) != NULL;
+                        return ip_format(&s->virtual_ips.ip[i], to) != nullptr;
         return ip_parse(data_node_address(&s->node[s->self]), &ip) == 0 && !is_listening(d, &ip) &&
-               ip_format(&ip, to) != NULL;
+               ip_format(&ip, to) != nullptr;
 }
 
 /* Tests the server's TLS setup by connecting to it as a replica would after this server's promotion. Only TLS
@@ -105,9 +105,9 @@ static void probe_tls(struct data_context *d)
         pg_set_interrupt_fd(d->ipc_fd);
         auto_pqfinish PGconn *conn = pg_connect_to_node(d, d->settings.self, true, why, sizeof(why));
         pg_set_interrupt_fd(-1);
-        if (conn != NULL)
+        if (conn != nullptr)
                 state->tls_error[0] = '\0';
-        else if (strstr(why, "SSL") != NULL || strstr(why, "certificate") != NULL)
+        else if (strstr(why, "SSL") != nullptr || strstr(why, "certificate") != nullptr)
                 text_copy(state->tls_error, sizeof(state->tls_error), why);
 }
 
@@ -142,10 +142,10 @@ static void check_promotion_readiness(struct data_context *d)
  * command line already has the value that haven requires, a restart would change nothing. */
 static bool is_restart_pending(const struct data_context *d, const char *name)
 {
-        const struct pg_override *o = pg_override_find(pg_overrides_compute(d, NULL), name);
+        const struct pg_override *o = pg_override_find(pg_overrides_compute(d, nullptr), name);
         char running[sizeof(o->value)];
 
-        return o == NULL || !pg_read_cmdline_option(d, name, running, sizeof(running)) ||
+        return o == nullptr || !pg_read_cmdline_option(d, name, running, sizeof(running)) ||
                strcmp(running, o->value) != 0;
 }
 
@@ -159,18 +159,18 @@ static void warn_if_restart_pending(struct data_context *d)
                 "where lower(f.name) = lower(s.name) and f.error is not null or f.error like '%\"' || s.name || '\"%') "
                 "order by 1";
         const struct pg_engine *pg = pg_get_engine(d);
-        auto_pqclear PGresult *r = pg->files.error[0] != '\0' ? NULL : pg_select(pg->conn, sql);
+        auto_pqclear PGresult *r = pg->files.error[0] != '\0' ? nullptr : pg_select(pg->conn, sql);
         unsigned int raised = pg_limits_above_configured_mask(d);
         struct pg_name_list names = {0};
         char text[PG_WARNING_SIZE];
 
-        if (r == NULL)
+        if (r == nullptr)
                 return;
         for (int i = 0; i < PG_LIMIT_COUNT; i++)
                 if (raised >> i & 1)
                         pg_name_list_add(&names, pg_limit_name(i));
         for (int i = 0; i < PQntuples(r); i++)
-                if (strstr(names.text, pg_get_string(r, i, 0)) == NULL &&
+                if (strstr(names.text, pg_get_string(r, i, 0)) == nullptr &&
                     is_restart_pending(d, pg_get_string(r, i, 0)))
                         pg_name_list_add(&names, pg_get_string(r, i, 0));
         if (names.text[0] == '\0')

@@ -35,18 +35,20 @@ static bool find_unusable_key(const struct data_context *d, char to[static DATA_
                 certificate_path[0] == '/' ? certificate_path : pg_data_path(d, certificate_path, inside[0]);
         key_path = key_path[0] == '/' ? key_path : pg_data_path(d, key_path, inside[1]);
         BIO *certificate_file = BIO_new_file(certificate_path, "r"), *key_file = BIO_new_file(key_path, "r");
-        X509 *certificate =
-                certificate_file ? PEM_read_bio_X509(certificate_file, NULL, refuse_passphrase, NULL) : NULL;
-        EVP_PKEY *key = key_file ? PEM_read_bio_PrivateKey(key_file, NULL, refuse_passphrase, NULL) : NULL;
+        X509 *certificate = certificate_file
+                                    ? PEM_read_bio_X509(certificate_file, nullptr, refuse_passphrase, nullptr)
+                                    : nullptr;
+        EVP_PKEY *key =
+                key_file ? PEM_read_bio_PrivateKey(key_file, nullptr, refuse_passphrase, nullptr) : nullptr;
 
         to[0] = '\0';
         if (stat(key_path, &st) == 0 && st.st_mode & (st.st_uid == 0 ? 037 : 077))
                 text_format(to, DATA_TEXT_SIZE,
                             "other users have access to the ssl_key_file %s; give it mode 600", key_path);
-        else if (certificate == NULL)
+        else if (certificate == nullptr)
                 text_format(to, DATA_TEXT_SIZE, "the ssl_cert_file %s contains no certificate",
                             certificate_path);
-        else if (key != NULL && X509_check_private_key(certificate, key) != 1)
+        else if (key != nullptr && X509_check_private_key(certificate, key) != 1)
                 text_format(to, DATA_TEXT_SIZE, "the ssl_key_file %s does not belong to the certificate %s",
                             key_path, certificate_path);
         EVP_PKEY_free(key);
@@ -86,7 +88,7 @@ static const char *library_directory(const struct data_context *d)
 {
         static char asked[PG_PATH_SIZE], directory[DATA_PATH_SIZE];
         char program[PG_PATH_SIZE];
-        char *argv[] = {program, "--pkglibdir", NULL};
+        char *argv[] = {program, "--pkglibdir", nullptr};
 
         text_format(program, sizeof(program), "%s/pg_config", pg_get_engine(d)->install.bin_dir);
         if (strcmp(program, asked) == 0)
@@ -107,7 +109,7 @@ static bool is_library_missing(const struct data_context *d, const char *name)
 
         if (name[0] == '/')
                 text_copy(path, sizeof(path), name);
-        else if ((in_libdir || (strchr(name, '/') == NULL && strcmp(search, "$libdir") == 0)) &&
+        else if ((in_libdir || (strchr(name, '/') == nullptr && strcmp(search, "$libdir") == 0)) &&
                  library_directory(d)[0] != '\0')
                 text_format(path, sizeof(path), "%s/%s", library_directory(d),
                             in_libdir ? name + strlen(LIBDIR_PREFIX) : name);
@@ -122,7 +124,7 @@ bool pg_find_missing_file(const struct data_context *d, char to[static DATA_TEXT
                 pg_conf_find(&pg_get_engine(d)->files.conf, "shared_preload_libraries");
         char name[DATA_PATH_SIZE];
 
-        if (e == NULL)
+        if (e == nullptr)
                 return find_missing_tls_file(d, to);
         for (const char *at = e->value; pg_conf_next_item(&at, name, sizeof(name));)
                 if (is_library_missing(d, name)) {

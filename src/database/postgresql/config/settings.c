@@ -50,22 +50,23 @@ static void record_validation_error(struct pg_config_files *f, char *output)
 {
         char name[128], *line;
 
-        while ((line = strsep(&output, "\n")) != NULL && strstr(line, "skipping missing") != NULL)
+        while ((line = strsep(&output, "\n")) != nullptr && strstr(line, "skipping missing") != nullptr)
                 ;
-        const char *severity = line == NULL ? NULL : strstr(line, ":  ");
-        const char *message = severity != NULL                ? severity + 3
-                              : line != NULL && *line != '\0' ? line
-                                                              : "unknown error";
+        const char *severity = line == nullptr ? nullptr : strstr(line, ":  ");
+        const char *message = severity != nullptr                ? severity + 3
+                              : line != nullptr && *line != '\0' ? line
+                                                                 : "unknown error";
         const char *parameter = strstr(message, "parameter \"");
         const struct pg_conf_entry *e =
-                parameter != NULL && sscanf(parameter, "parameter \"%127[^\"]", name) == 1
+                parameter != nullptr && sscanf(parameter, "parameter \"%127[^\"]", name) == 1
                         ? pg_conf_find(&f->conf, name)
-                        : NULL;
+                        : nullptr;
 
-        f->blocks_reload = strstr(message, " file \"") != NULL || strstr(message, " directory \"") != NULL ||
-                           strstr(message, "configuration file ") != NULL ||
-                           strstr(message, "configuration directory ") != NULL;
-        if (e != NULL && !f->blocks_reload)
+        f->blocks_reload = strstr(message, " file \"") != nullptr ||
+                           strstr(message, " directory \"") != nullptr ||
+                           strstr(message, "configuration file ") != nullptr ||
+                           strstr(message, "configuration directory ") != nullptr;
+        if (e != nullptr && !f->blocks_reload)
                 text_format(f->error, sizeof(f->error), "%s in file \"%s\" line %u", message, e->file,
                             e->line);
         else
@@ -78,7 +79,7 @@ static void validate_config(struct data_context *d)
         struct pg_config_files *f = &pg->files;
         char config[PG_PATH_SIZE], output[4096];
         char *argv[] = {
-                PG_PROGRAM_PATH(d, "postgres"), "-D", d->settings.data, "-c", config, "-C", "port", NULL};
+                PG_PROGRAM_PATH(d, "postgres"), "-D", d->settings.data, "-c", config, "-C", "port", nullptr};
         struct child_run run = {.argv = argv,
                                 .limit = PROGRAM_TIMEOUT,
                                 .errors = true,
@@ -117,7 +118,7 @@ bool pg_settings_read(struct data_context *d)
 bool pg_read_startup_parameter(struct data_context *d, const char *name, char *to, size_t size)
 {
         char *program = PG_PROGRAM_PATH(d, "postgres"), config[PG_PATH_SIZE];
-        char *argv[] = {program, "-D", d->settings.data, "-c", config, "-C", (char *)name, NULL};
+        char *argv[] = {program, "-D", d->settings.data, "-c", config, "-C", (char *)name, nullptr};
 
         text_format(config, sizeof(config), "config_file=%s", pg_get_engine(d)->install.config);
         if (!pg_run_and_capture(argv, to, size, (uint32_t)span_to_ms(PROGRAM_TIMEOUT)))
@@ -148,7 +149,7 @@ bool pg_read_cmdline_option(const struct data_context *d, const char *name, char
         size_t n = text_format(start, sizeof(start), "\"%s=", name);
         bool found = false;
 
-        for (const char *at = text; at != NULL && (at = strstr(at, start)) != NULL; at += n) {
+        for (const char *at = text; at != nullptr && (at = strstr(at, start)) != nullptr; at += n) {
                 text_format(to, size, "%.*s", (int)strcspn(at + n, "\""), at + n);
                 found = true;
         }
@@ -161,7 +162,7 @@ bool pg_uses_generated_config(const struct data_context *d)
         char file[PG_PATH_SIZE];
 
         return pg_read_cmdline_option(d, "config_file", file, sizeof(file)) &&
-               strstr(file, "/" PG_MAIN_CONF_FILE) != NULL;
+               strstr(file, "/" PG_MAIN_CONF_FILE) != nullptr;
 }
 
 /* Returns the path of the last valid copy of the user's settings. The copy is kept outside the data
@@ -191,7 +192,7 @@ static void save_last_valid_config(const struct data_context *d)
 
 static int write_main_conf_file(struct data_context *d)
 {
-        const struct pg_overrides *all = pg_overrides_compute(d, NULL);
+        const struct pg_overrides *all = pg_overrides_compute(d, nullptr);
         const char *config = pg_get_engine(d)->install.config;
         struct memory_stream t;
         FILE *to = open_memory_stream(&t);
@@ -217,15 +218,15 @@ static int replace_parameter_line(struct data_context *d, const char *file, cons
         bool done = false;
         struct memory_stream t;
 
-        if (old == NULL) {
+        if (old == nullptr) {
                 data_set_status(d, "cannot read %s: %s", path, data_error_text(errno));
                 return -EIO;
         }
         FILE *to = open_memory_stream(&t);
-        while ((line = strsep(&at, "\n")) != NULL) {
-                bool here = !done && (at == NULL || strncmp(line, start, n) == 0);
+        while ((line = strsep(&at, "\n")) != nullptr) {
+                bool here = !done && (at == nullptr || strncmp(line, start, n) == 0);
 
-                if (here && value != NULL)
+                if (here && value != nullptr)
                         pg_conf_print_setting(to, name, value);
                 else if (!here && line[0] != '\0')
                         fprintf(to, "%s\n", line);
@@ -277,18 +278,18 @@ bool pg_is_reload_blocked(const struct data_context *d)
         char path[PG_PATH_SIZE];
 
         return f->blocks_reload &&
-               (!pg_uses_generated_config(d) || strstr(f->error, PG_AUTO_CONF_FILE) != NULL ||
+               (!pg_uses_generated_config(d) || strstr(f->error, PG_AUTO_CONF_FILE) != nullptr ||
                 access(last_valid_config_path(d, path), R_OK) == -1);
 }
 
 static bool alter_system(struct data_context *d, const char *name, const char *value)
 {
         PGconn *conn = pg_get_engine(d)->conn;
-        char *literal = value == NULL ? NULL : PQescapeLiteral(conn, value, strlen(value)), sql[8192];
+        char *literal = value == nullptr ? nullptr : PQescapeLiteral(conn, value, strlen(value)), sql[8192];
 
-        if (value == NULL)
+        if (value == nullptr)
                 text_format(sql, sizeof(sql), "alter system reset %s", name);
-        else if (literal != NULL)
+        else if (literal != nullptr)
                 text_format(sql, sizeof(sql), "alter system set %s = %s", name, literal);
         else
                 return false;
@@ -348,7 +349,7 @@ bool pg_set_parameter(struct data_context *d, const char *name, const char *valu
                 done = alter_system(d, name, value);
         } else if (set_in_replication_conf(d, name, value)) {
                 done = temporary || !is_set_in_auto_conf(&pg->files.conf, name) ||
-                       alter_system(d, name, NULL);
+                       alter_system(d, name, nullptr);
                 if (done && strcmp(name, PG_SYNC_SLOTS_PARAMETER) == 0)
                         report_removed_sync_slots(d);
         } else {
@@ -379,7 +380,7 @@ bool pg_write_replication_conf(struct data_context *d)
         pg_conf_print_setting(to, "synchronous_standby_names", PG_SYNC_NAMES_BLOCK_ALL);
         pg_conf_print_setting(to, "primary_conninfo", conninfo);
         pg_conf_print_setting(to, "primary_slot_name", slot);
-        if (pg_format_apply_delay(d, delay) != NULL)
+        if (pg_format_apply_delay(d, delay) != nullptr)
                 pg_conf_print_setting(to, PG_DELAY_PARAMETER, delay);
         /* Do not fill new WAL segments with zeros at first. After a promotion, commits would otherwise wait
          * while the first segment of the new timeline is filled. */
@@ -400,7 +401,7 @@ static void report_legacy_setting(struct data_context *d, const char *name)
         const struct pg_conf *conf = &pg_get_engine(d)->files.conf;
         const struct pg_conf_entry *e = pg_conf_find(conf, name);
 
-        if (conf->legacy && e != NULL && e->in_auto_conf)
+        if (conf->legacy && e != nullptr && e->in_auto_conf)
                 data_log_event(
                         d,
                         "%s = %s in %s might come from an earlier release of haven; to use the value in "
@@ -413,15 +414,15 @@ static void report_legacy_setting(struct data_context *d, const char *name)
 static void report_overrides(struct data_context *d)
 {
         struct pg_config_files *f = &pg_get_engine(d)->files;
-        const struct pg_overrides *all = pg_overrides_compute(d, NULL);
+        const struct pg_overrides *all = pg_overrides_compute(d, nullptr);
         struct pg_name_list names = {0};
         char text[PG_WARNING_SIZE];
 
         for (size_t i = 0; i < all->count; i++) {
                 const struct pg_override *o = &all->item[i];
 
-                if (o->differs && o->reason != NULL &&
-                    (o->user_entry != NULL || strcmp(o->name, "listen_addresses") == 0))
+                if (o->differs && o->reason != nullptr &&
+                    (o->user_entry != nullptr || strcmp(o->name, "listen_addresses") == 0))
                         pg_name_list_add(&names, o->name);
         }
         if (names.text[0] != '\0' && text_hash(names.text) != f->reported_digest)

@@ -10,7 +10,7 @@
 const char *pg_format_apply_delay(const struct data_context *d, char to[static PG_DELAY_TEXT_SIZE])
 {
         text_format(to, PG_DELAY_TEXT_SIZE, "%us", d->desired.delay);
-        return d->desired.delay == 0 ? NULL : to;
+        return d->desired.delay == 0 ? nullptr : to;
 }
 
 /* Returns true if the generated haven_replication.conf sets recovery_min_apply_delay. A delay in the user's
@@ -19,7 +19,7 @@ static bool is_delay_set_by_haven(const struct data_context *d)
 {
         auto_free char *text = pg_conf_load_text(PG_DATA_PATH(d, PG_REPLICATION_CONF_FILE));
 
-        return text != NULL && strstr(text, PG_DELAY_PARAMETER) != NULL;
+        return text != nullptr && strstr(text, PG_DELAY_PARAMETER) != nullptr;
 }
 
 void pg_update_apply_delay(struct data_context *d)

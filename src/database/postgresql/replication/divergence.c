@@ -86,7 +86,7 @@ PGconn *pg_connect_to_node(struct data_context *d, uint8_t node, bool replicatio
                 {"sslmode", ssl_mode(d)},
                 {"sslrootcert", data_trusted_ca(d)},
                 {replication ? "replication" : "options", replication ? "true" : "-c search_path=pg_catalog"},
-                {NULL, NULL}};
+                {nullptr, nullptr}};
 
         text_format(port, sizeof(port), "%u", get_node_port(d, node));
         return pg_connect(options, CONNECT_TIMEOUT_MS, why, why_size);
@@ -109,14 +109,14 @@ static uint32_t find_local_timeline(const struct data_context *d, uint64_t posit
                     (unsigned int)(segment % each));
         const char *path = PATH_FORMAT("%s/pg_wal", d->settings.data);
         auto_closedir DIR *wal = opendir(path);
-        data_file_note_error(path, wal == NULL ? -errno : 0);
+        data_file_note_error(path, wal == nullptr ? -errno : 0);
         for (const struct dirent *entry; (entry = directory_next(wal));) {
                 char digits[9];
 
                 if (strlen(entry->d_name) != SEGMENT_NAME_LENGTH || strcmp(entry->d_name + 8, piece) != 0)
                         continue;
                 text_copy(digits, sizeof(digits), entry->d_name);
-                uint32_t t = (uint32_t)strtoul(digits, NULL, 16);
+                uint32_t t = (uint32_t)strtoul(digits, nullptr, 16);
                 timeline = t > timeline ? t : timeline;
         }
         return timeline;
@@ -138,7 +138,7 @@ static enum pg_compare_result classify_sqlstate(const char *state)
 static enum pg_compare_result test_streaming(struct data_context *d, PGconn *conn, uint32_t timeline,
                                              uint64_t from)
 {
-        char sql[96], state[6] = "", *bytes = NULL;
+        char sql[96], state[6] = "", *bytes = nullptr;
         uint64_t until = data_now_ms() + 300;
         uint32_t next = 0;
 
@@ -156,9 +156,9 @@ static enum pg_compare_result test_streaming(struct data_context *d, PGconn *con
                 }
                 PGresult *result = PQgetResult(conn);
                 ExecStatusType status = PQresultStatus(result);
-                if (result == NULL)
+                if (result == nullptr)
                         return next > timeline ? test_streaming(d, conn, next, from) : PG_COMPARE_CAN_STREAM;
-                if (status == PGRES_FATAL_ERROR && PQresultErrorField(result, PG_DIAG_SQLSTATE) != NULL)
+                if (status == PGRES_FATAL_ERROR && PQresultErrorField(result, PG_DIAG_SQLSTATE) != nullptr)
                         text_copy(state, sizeof(state), PQresultErrorField(result, PG_DIAG_SQLSTATE));
                 if (status == PGRES_TUPLES_OK)
                         next = (uint32_t)pg_get_number(result, 0, 0);
@@ -191,9 +191,9 @@ static bool has_checkpointed_timeline(struct data_context *d, const char *name, 
         auto_pqclear PGresult *r = pg_select(
                 conn, "select timeline_id from pg_control_checkpoint() where not pg_is_in_recovery() and "
                       "timeline_id = ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int");
-        bool written = r != NULL && pg_get_number(r, 0, 0) == timeline;
+        bool written = r != nullptr && pg_get_number(r, 0, 0) == timeline;
 
-        if (conn == NULL)
+        if (conn == nullptr)
                 data_set_status(d, "cannot open a connection to the new primary %s: %s", name, why);
         else if (!written)
                 data_set_status(d, "waiting for the new primary %s to complete its first checkpoint", name);
@@ -212,7 +212,7 @@ static bool can_rewind_from_replica(struct data_context *d, uint32_t timeline)
         auto_pqfinish PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
         auto_pqclear PGresult *r = pg_select(conn, "select timeline_id from pg_control_checkpoint()");
 
-        return r != NULL && pg_get_number(r, 0, 0) == timeline;
+        return r != nullptr && pg_get_number(r, 0, 0) == timeline;
 }
 
 /* Reads the system identifier and the WAL segment size of the local server. Returns false if it does not
@@ -239,8 +239,9 @@ static bool find_divergence_point(struct data_context *d, PGconn *conn, uint32_t
 
         text_format(text, sizeof(text), "TIMELINE_HISTORY %u", theirs);
         auto_pqclear PGresult *r =
-                theirs == 1 ? NULL : pg_query(conn, DATA_TIMEOUT_MS, text, PG_SIMPLE_QUERY, NULL, NULL);
-        if (theirs != 1 && r == NULL)
+                theirs == 1 ? nullptr
+                            : pg_query(conn, DATA_TIMEOUT_MS, text, PG_SIMPLE_QUERY, nullptr, nullptr);
+        if (theirs != 1 && r == nullptr)
                 return false;
         const char *history = pg_get_string(r, 0, 1);
         text_format(text, sizeof(text), "%s/pg_wal/%08X.history", d->settings.data, ours);
@@ -251,7 +252,7 @@ static bool find_divergence_point(struct data_context *d, PGconn *conn, uint32_t
         /* Detect two different timelines with the same number. If the primary's timeline with the local
          * number were the same timeline, the primary's history file would begin with the contents of the
          * local one. */
-        *ret_same_number = n >= 0 && (ours == theirs || strstr(history, line) != NULL) &&
+        *ret_same_number = n >= 0 && (ours == theirs || strstr(history, line) != nullptr) &&
                            strncmp(history, own, (size_t)n) != 0;
         return true;
 }
@@ -312,7 +313,7 @@ static bool wait_for_input(PGconn *conn, uint64_t until)
 static enum pg_compare_result classify_stream_result(PGresult *result)
 {
         const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
-        bool gone = state != NULL && classify_sqlstate(state) == PG_COMPARE_WAL_REMOVED;
+        bool gone = state != nullptr && classify_sqlstate(state) == PG_COMPARE_WAL_REMOVED;
 
         PQclear(result);
         return gone ? PG_COMPARE_CAN_STREAM : PG_COMPARE_UNAVAILABLE;
@@ -369,7 +370,7 @@ static enum pg_compare_result compare_wal(struct data_context *d, uint32_t timel
         text_format(sql, sizeof(sql), "START_REPLICATION PHYSICAL %X/%X TIMELINE %u",
                     (unsigned int)(start >> 32), (unsigned int)start, timeline);
         auto_pqfinish PGconn *conn = pg_connect_to_primary(d, true, why, sizeof(why));
-        enum pg_compare_result comparison = conn != NULL && PQsendQuery(conn, sql) == 1
+        enum pg_compare_result comparison = conn != nullptr && PQsendQuery(conn, sql) == 1
                                                     ? compare_streamed_wal(conn, own, n)
                                                     : PG_COMPARE_UNAVAILABLE;
         if (comparison == PG_COMPARE_UNAVAILABLE)
@@ -443,16 +444,16 @@ static enum pg_compare_result check_divergence(struct data_context *d)
         char why[DATA_TEXT_SIZE];
         auto_pqfinish PGconn *conn = pg_connect_to_primary(d, true, why, sizeof(why));
         auto_pqclear PGresult *r =
-                pg_query(conn, DATA_TIMEOUT_MS, "IDENTIFY_SYSTEM", PG_SIMPLE_QUERY, NULL, NULL);
+                pg_query(conn, DATA_TIMEOUT_MS, "IDENTIFY_SYSTEM", PG_SIMPLE_QUERY, nullptr, nullptr);
         enum pg_compare_result comparison = PG_COMPARE_UNAVAILABLE;
         uint64_t system, segment_size;
 
-        if (r == NULL && pg_is_interrupted()) {
+        if (r == nullptr && pg_is_interrupted()) {
                 data_set_status(d, "connecting to the primary %s", name);
-        } else if (r == NULL || PQntuples(r) != 1) {
+        } else if (r == nullptr || PQntuples(r) != 1) {
                 data_set_status(
                         d, "cannot connect to the primary %s: %s", name,
-                        conn == NULL
+                        conn == nullptr
                                 ? why
                                 : "no reply to IDENTIFY_SYSTEM, the first command of a replication connection");
         } else if (!query_local_system_info(d, &system, &segment_size)) {
@@ -494,7 +495,7 @@ static bool history_contains(const char *history, uint32_t timeline, uint64_t po
 {
         unsigned int number, high, low;
 
-        for (const char *line = history; line != NULL; line = strchr(line, '\n')) {
+        for (const char *line = history; line != nullptr; line = strchr(line, '\n')) {
                 line += strspn(line, "\n");
                 if (sscanf(line, "%u %X/%X", &number, &high, &low) == 3 && number == timeline)
                         return position <= ((uint64_t)high << 32 | low);
@@ -512,16 +513,16 @@ static bool has_timeline_diverged(struct data_context *d)
                 return false;
         auto_pqfinish PGconn *conn = pg_connect_to_primary(d, true, why, sizeof(why));
         auto_pqclear PGresult *r =
-                pg_query(conn, DATA_TIMEOUT_MS, "IDENTIFY_SYSTEM", PG_SIMPLE_QUERY, NULL, NULL);
-        auto_pqclear PGresult *history = NULL;
-        uint32_t timeline = r == NULL ? 0 : (uint32_t)pg_get_number(r, 0, 1);
+                pg_query(conn, DATA_TIMEOUT_MS, "IDENTIFY_SYSTEM", PG_SIMPLE_QUERY, nullptr, nullptr);
+        auto_pqclear PGresult *history = nullptr;
+        uint32_t timeline = r == nullptr ? 0 : (uint32_t)pg_get_number(r, 0, 1);
 
         if (timeline > own->timeline && pg_get_number(r, 0, 0) == own->system_id) {
                 text_format(sql, sizeof(sql), "TIMELINE_HISTORY %u", timeline);
-                history = pg_query(conn, DATA_TIMEOUT_MS, sql, PG_SIMPLE_QUERY, NULL, NULL);
+                history = pg_query(conn, DATA_TIMEOUT_MS, sql, PG_SIMPLE_QUERY, nullptr, nullptr);
         }
-        const char *text = history == NULL ? "" : pg_get_string(history, 0, 1);
-        return history != NULL &&
+        const char *text = history == nullptr ? "" : pg_get_string(history, 0, 1);
+        return history != nullptr &&
                (!history_contains(text, own->timeline, own->checkpoint) ||
                 (own->min_recovery_lsn != 0 && own->min_recovery_timeline != timeline &&
                  !history_contains(text, own->min_recovery_timeline, own->min_recovery_lsn)));

@@ -83,7 +83,7 @@ static PGresult *inspect_copies(PGconn *standby, const PGresult *originals, cons
                                 pg_get_string(goal, 0, ORIGINALS_NEEDED),
                                 pg_get_string(goal, 0, ORIGINALS_POSITIONS)};
 
-        return pg_query(standby, DATA_TIMEOUT_MS, sql, ARRAY_SIZE(values), values, NULL);
+        return pg_query(standby, DATA_TIMEOUT_MS, sql, ARRAY_SIZE(values), values, nullptr);
 }
 
 /* Drops the failover slots that remain from this server's time as the primary, because the worker fails while
@@ -104,12 +104,12 @@ static void drop_leftover_slots(PGconn *conn, const PGresult *originals)
                 "from pg_replication_slots where slot_name = $1 and invalidation_reason is null and "
                 "(select count(*) from pg_replication_slots) < current_setting('max_replication_slots')::int";
         const char *names = pg_get_string(originals, 0, ORIGINALS_ALL);
-        auto_pqclear PGresult *leftovers = pg_query(conn, DATA_TIMEOUT_MS, list, 1, &names, NULL);
+        auto_pqclear PGresult *leftovers = pg_query(conn, DATA_TIMEOUT_MS, list, 1, &names, nullptr);
 
         for (int i = 0; i < PQntuples(leftovers); i++) {
                 const char *name = pg_get_string(leftovers, i, 0);
 
-                PQclear(pg_query(conn, DATA_TIMEOUT_MS, hold, 1, &name, NULL));
+                PQclear(pg_query(conn, DATA_TIMEOUT_MS, hold, 1, &name, nullptr));
                 pg_slot_drop(conn, name);
         }
 }
@@ -123,9 +123,9 @@ static void drop_holders(PGconn *conn, const PGresult *originals)
                 "where temporary and active_pid = pg_backend_pid() and slot_name not in "
                 "(select '" HOLDER_PREFIX "' || md5(n) from unnest($1::name[]) n "
                 "where n not in (select slot_name from pg_replication_slots where not temporary))";
-        const char *names = originals == NULL ? "{}" : pg_get_string(originals, 0, ORIGINALS_NEEDED);
+        const char *names = originals == nullptr ? "{}" : pg_get_string(originals, 0, ORIGINALS_NEEDED);
 
-        PQclear(pg_query(conn, DATA_TIMEOUT_MS, sql, 1, &names, NULL));
+        PQclear(pg_query(conn, DATA_TIMEOUT_MS, sql, 1, &names, nullptr));
 }
 
 static void hasten_copies(struct data_context *d, PGconn *primary, const PGresult *copies)
@@ -171,20 +171,20 @@ static void compare_with_primary(struct data_context *d)
         pg_set_interrupt_fd(d->ipc_fd);
         auto_pqfinish PGconn *primary = pg_connect_to_primary(d, false, why, sizeof(why));
         PGresult *originals = list_originals(primary);
-        auto_pqclear PGresult *copies = NULL;
+        auto_pqclear PGresult *copies = nullptr;
         pg_set_interrupt_fd(-1);
-        if (originals != NULL) {
+        if (originals != nullptr) {
                 if (!d->desired.alone)
                         drop_leftover_slots(conn, originals);
-                copies = inspect_copies(conn, originals, replica.goal != NULL ? replica.goal : originals);
+                copies = inspect_copies(conn, originals, replica.goal != nullptr ? replica.goal : originals);
         }
-        if (copies != NULL) {
+        if (copies != nullptr) {
                 drop_holders(conn, originals);
                 record_comparison(d, copies);
                 if (replica.missing || replica.behind)
                         hasten_copies(d, primary, copies);
         }
-        if (copies != NULL && replica.goal == NULL && !epoch_is_none(replica.switchover))
+        if (copies != nullptr && replica.goal == nullptr && !epoch_is_none(replica.switchover))
                 replica.goal = originals;
         else
                 PQclear(originals);
@@ -194,7 +194,7 @@ static bool must_switchover_wait(uint64_t now)
 {
         if (epoch_is_none(replica.switchover))
                 return false;
-        if (replica.goal == NULL)
+        if (replica.goal == nullptr)
                 return replica.missing || now < replica.announced_at + QUERY_WAIT_MS;
         return replica.missing || (replica.behind && now < replica.announced_at + POSITION_WAIT_MS);
 }
@@ -230,13 +230,13 @@ static bool is_copy_expected(struct data_context *d, uint8_t node)
         auto_pqclear PGresult *originals = list_originals(pg_get_engine(d)->conn);
         char why[DATA_TEXT_SIZE];
 
-        if (originals == NULL || !needs_copies(originals))
-                return originals == NULL;
+        if (originals == nullptr || !needs_copies(originals))
+                return originals == nullptr;
         pg_set_interrupt_fd(d->ipc_fd);
         auto_pqfinish PGconn *standby = pg_connect_to_node(d, node, false, why, sizeof(why));
         auto_pqclear PGresult *copies = inspect_copies(standby, originals, originals);
         pg_set_interrupt_fd(-1);
-        return copies == NULL ||
+        return copies == nullptr ||
                (pg_get_bool(copies, 0, COPIES_MISSING) && pg_get_bool(copies, 0, COPIES_ENABLED));
 }
 
@@ -271,7 +271,7 @@ void pg_failover_slots_inspect(struct data_context *d)
                 return;
         if (!epoch_equal(replica.switchover, d->desired.switchover)) {
                 PQclear(replica.goal);
-                replica.goal = NULL;
+                replica.goal = nullptr;
                 replica.switchover = d->desired.switchover;
                 replica.announced_at = data_now_ms();
                 /* In any version, a switchover needs a current record of the primary's slots. */
@@ -288,7 +288,7 @@ void pg_failover_slots_inspect(struct data_context *d)
                 return;
         }
         if (replica.missing)
-                drop_holders(pg->conn, NULL);
+                drop_holders(pg->conn, nullptr);
         replica.server = 0;
         replica.missing = false;
         delay_joining_replicas(d);

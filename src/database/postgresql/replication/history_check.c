@@ -112,10 +112,10 @@ static bool is_waiting_for_archive(struct data_context *d)
                 "select pid, pg_wal_lsn_diff(pg_last_wal_replay_lsn(), '0/0') from pg_stat_activity "
                 "where backend_type = 'startup'");
         int pid = (int)pg_get_number(r, 0, 0);
-        bool unchanged = r != NULL && pg_get_number(r, 0, 1) == pg->state.replayed;
+        bool unchanged = r != nullptr && pg_get_number(r, 0, 1) == pg->state.replayed;
         auto_free pid_t *children = proc_read_children(pid);
 
-        return unchanged && children != NULL && children[0] != 0 && !pg_has_next_wal_segment(d);
+        return unchanged && children != nullptr && children[0] != 0 && !pg_has_next_wal_segment(d);
 }
 
 bool pg_is_local_wal_replayed(struct data_context *d)

@@ -31,14 +31,14 @@ static enum data_step_result create_database(struct data_context *d)
                         "--auth-local=peer",
                         "--auth-host=scram-sha-256",
                         owner,
-                        NULL};
+                        nullptr};
 
         if (data_job_is_running(d))
                 return DATA_STEP_PENDING;
         if (data_job_has_exited(d, "initdb")) {
                 last = strstr(d->job.output_tail, "initdb: error: ");
                 data_set_status(d, "cannot create a database in %s: initdb failed: %s", d->settings.data,
-                                last == NULL ? d->job.output_tail : last + strlen("initdb: error: "));
+                                last == nullptr ? d->job.output_tail : last + strlen("initdb: error: "));
                 data_job_clear(d);
                 return DATA_STEP_FAILED;
         }
@@ -51,7 +51,7 @@ static enum data_step_result create_database(struct data_context *d)
         text_format(program, sizeof(program), "%s/initdb", pg->install.bin_dir);
         text_format(owner, sizeof(owner), "--username=%s", d->settings.user);
         data_set_status(d, "creating an empty database");
-        return data_job_start_step(d, "initdb", argv, NULL);
+        return data_job_start_step(d, "initdb", argv, nullptr);
 }
 
 /* Waits for the promotion to complete. PostgreSQL removes standby.signal before it accepts writes, and haven
@@ -72,7 +72,7 @@ static void await_promotion(struct data_context *d)
                     pg_unlogged_remove_stash(d))
                         pg_create_standby_signal(d);
                 auto_pqclear PGresult *r = pg_select(pg->conn, sql);
-                writes = r != NULL && pg_get_string(r, 0, 0)[0] == 'f';
+                writes = r != nullptr && pg_get_string(r, 0, 0)[0] == 'f';
                 bool sleeps = pg_get_bool(r, 0, 1);
                 if (sleeps && now >= wake) {
                         pg_execute(pg->conn, "select pg_reload_conf()");
@@ -127,7 +127,7 @@ static void repeat_promotion_request(struct data_context *d)
         text_format(
                 age, sizeof(age), "%llu",
                 (unsigned long long)(data_now_ms() + HOUSEKEEPING_DELAY_MS - pg->housekeeping_not_before));
-        auto_pqclear PGresult *repeated = pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 1, &value, NULL);
+        auto_pqclear PGresult *repeated = pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 1, &value, nullptr);
         if (PQntuples(repeated) > 0)
                 pg->housekeeping_not_before = data_now_ms() + HOUSEKEEPING_DELAY_MS;
 }
@@ -182,21 +182,21 @@ static bool create_replication_role(struct data_context *d)
         struct pg_engine *pg = pg_get_engine(d);
         char *verifier =
                 PQencryptPasswordConn(pg->conn, d->settings.secret, PG_REPLICATION_USER, "scram-sha-256");
-        char *literal = verifier == NULL ? NULL : PQescapeLiteral(pg->conn, verifier, strlen(verifier)),
+        char *literal = verifier == nullptr ? nullptr : PQescapeLiteral(pg->conn, verifier, strlen(verifier)),
              sql[2048];
         auto_pqclear PGresult *r =
                 pg_select(pg->conn, "select from pg_authid where rolname = '" PG_REPLICATION_USER "'");
         bool done = false;
 
-        if (literal != NULL && r != NULL) {
+        if (literal != nullptr && r != nullptr) {
                 text_format(sql, sizeof(sql),
                             "%s role " PG_REPLICATION_USER
                             " login replication connection limit -1 valid until 'infinity' password %s",
                             PQntuples(r) == 0 ? "create" : "alter", literal);
                 done = pg_execute(pg->conn, sql);
                 auto_pqclear PGresult *granted =
-                        pg_query(pg->conn, DATA_TIMEOUT_MS, grants, PG_SIMPLE_QUERY, NULL, NULL);
-                done = done && granted != NULL;
+                        pg_query(pg->conn, DATA_TIMEOUT_MS, grants, PG_SIMPLE_QUERY, nullptr, nullptr);
+                done = done && granted != nullptr;
                 /* The replication role may not have this privilege through PUBLIC, and a former primary needs
                  * it to run pg_rewind. */
                 (void)pg_execute(pg->conn, "grant connect on database postgres to " PG_REPLICATION_USER);
@@ -219,9 +219,9 @@ static bool read_replication_role(struct data_context *d, char digest[static PG_
                 "select coalesce(max(hashtext(row(rolpassword, rolcanlogin, rolreplication, rolconnlimit, "
                 "rolvaliduntil)::text)), 0) from pg_authid where rolname = '" PG_REPLICATION_USER "'");
 
-        if (r != NULL)
+        if (r != nullptr)
                 text_copy(digest, PG_ROLE_DIGEST_SIZE, pg_get_string(r, 0, 0));
-        return r != NULL;
+        return r != nullptr;
 }
 
 /* Undoes changes to the role, as by a restore of another cluster's roles. An open replication connection would

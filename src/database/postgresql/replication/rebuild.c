@@ -54,7 +54,7 @@ static void list_table_and_wal_files(const struct data_context *d, glob_t *ret_p
         size_t n = 0;
 
         for (const char *c = d->settings.data; *c != '\0'; c++) {
-                if (strchr("*?[\\", *c) != NULL)
+                if (strchr("*?[\\", *c) != nullptr)
                         data[n++] = '\\';
                 data[n++] = *c;
         }
@@ -67,7 +67,7 @@ static void list_table_and_wal_files(const struct data_context *d, glob_t *ret_p
         *ret_paths = (glob_t){0};
         for (size_t i = 0; i < ARRAY_SIZE(parts); i++)
                 (void)glob(PATH_FORMAT("%s/%s", data, parts[i]), GLOB_NOSORT | (i == 0 ? 0 : GLOB_APPEND),
-                           NULL, ret_paths);
+                           nullptr, ret_paths);
 }
 
 static bool deletion_frees_enough_space(const struct data_context *d)
@@ -91,13 +91,13 @@ static enum data_step_result start_deletion(struct data_context *d)
 
         list_table_and_wal_files(d, &paths);
         char **argv = calloc(ARRAY_SIZE(command) + paths.gl_pathc + 1, sizeof(*argv));
-        if (argv == NULL)
+        if (argv == nullptr)
                 abort();
         memcpy(argv, command, sizeof(command));
         for (size_t i = 0; i < paths.gl_pathc; i++)
                 argv[ARRAY_SIZE(command) + i] = paths.gl_pathv[i];
         data_set_status(d, "deleting the old data to make room for the new copy");
-        enum data_step_result step = data_job_start_step(d, REMOVE_JOB, argv, NULL);
+        enum data_step_result step = data_job_start_step(d, REMOVE_JOB, argv, nullptr);
         free(argv);
         globfree(&paths);
         rebuild_state.deleted = step != DATA_STEP_FAILED;

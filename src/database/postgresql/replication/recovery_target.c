@@ -38,11 +38,11 @@ const char *pg_check_target(struct data_context *d, uint32_t time)
                 pg->state.responsive
                         ? pg_select(pg->conn,
                                     "select floor(extract(epoch from pg_last_xact_replay_timestamp()))")
-                        : NULL;
+                        : nullptr;
 
         if (pg_has_run_unmanaged(d) && time != d->replay_target)
                 return "recovery has ended on this replica; restore a backup for another time";
-        return pg_get_number(r, 0, 0) >= time ? DATA_TARGET_PASSED : NULL;
+        return pg_get_number(r, 0, 0) >= time ? DATA_TARGET_PASSED : nullptr;
 }
 
 static bool runs_with_target(const struct data_context *d)
@@ -61,7 +61,7 @@ static enum data_step_result end_recovery_if_tables_are_locked(struct data_conte
                 "select from pg_locks join pg_stat_activity using (pid) where backend_type = 'startup' and locktype = 'relation'");
 
         if (PQntuples(locks) == 0)
-                return locks == NULL ? DATA_STEP_PENDING : DATA_STEP_DONE;
+                return locks == nullptr ? DATA_STEP_PENDING : DATA_STEP_DONE;
         if (!data_replacement_invalidate(d))
                 return DATA_STEP_FAILED;
         if (pg_execute(conn, "select pg_wal_replay_resume()"))

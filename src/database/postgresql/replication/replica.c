@@ -26,7 +26,7 @@ static void choose_resync_method(struct data_context *d, bool can_rewind)
         struct pg_engine *pg = pg_get_engine(d);
 
         bool redundant = !pg_may_have_unreplicated_data(d) && pg_can_save_diverged_wal(d, pg->divergence_lsn);
-        if (data_file_error() != NULL)
+        if (data_file_error() != nullptr)
                 return;
         pg->compared_primary = d->desired.owner;
         pg->redundant = redundant;
@@ -52,7 +52,7 @@ static enum data_step_result check_and_handle_divergence(struct data_context *d)
                         choose_resync_method(d, false);
                         return DATA_STEP_PENDING;
                 }
-                if (replayed && data_file_error() == NULL) {
+                if (replayed && data_file_error() == nullptr) {
                         pg_remove_marker(d, PG_MARKER_PROMOTED);
                         pg_history_mark_verified(d);
                 }
@@ -112,7 +112,7 @@ enum data_step_result pg_follow(struct data_context *d)
 
         pg_update_apply_delay(d);
         bool may_replicate = pg_may_replicate(d);
-        if (data_file_error() != NULL || !set_replication_source(d, !may_replicate))
+        if (data_file_error() != nullptr || !set_replication_source(d, !may_replicate))
                 return DATA_STEP_PENDING;
         if (!data_should_replicate_from_peer(d)) {
                 pg_set_status_with_warnings(d, "running read-only; waiting for a primary");
@@ -196,7 +196,7 @@ static bool clone_if_rewind_unusable(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
 
-        if (!pg->rewound || pg->starts_failed < 2 || strstr(d->observed.text, "checkpoint record") == NULL)
+        if (!pg->rewound || pg->starts_failed < 2 || strstr(d->observed.text, "checkpoint record") == nullptr)
                 return false;
         data_log_event(
                 d, "the server cannot start after pg_rewind; taking a new copy of the data from the primary");

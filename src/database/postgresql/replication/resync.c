@@ -29,7 +29,7 @@ static bool is_directory_empty(const char *path)
 {
         auto_closedir DIR *dir = opendir(path);
 
-        return dir == NULL ? errno == ENOENT : directory_next(dir) == NULL;
+        return dir == nullptr ? errno == ENOENT : directory_next(dir) == nullptr;
 }
 
 /* Extracts the last error message, such as "pg_rewind: error: ...", from the job's output. */
@@ -39,10 +39,10 @@ static void extract_job_error(const struct data_context *d, char *to, size_t siz
 
         memcpy(message, d->job.output_tail, sizeof(message));
         text_format(to, size, "exit status %d", WIFEXITED(d->job.status) ? WEXITSTATUS(d->job.status) : -1);
-        while ((line = strsep(&at, "\r\n")) != NULL) {
+        while ((line = strsep(&at, "\r\n")) != nullptr) {
                 const char *error = strstr(line, "error: ");
 
-                if (error != NULL)
+                if (error != nullptr)
                         text_copy(to, size, error + strlen("error: "));
         }
         text_sanitize(to);
@@ -50,7 +50,7 @@ static void extract_job_error(const struct data_context *d, char *to, size_t siz
 
 static enum data_step_result start_job(struct data_context *d, const char *name, char *const argv[])
 {
-        char *environment[] = {"LC_ALL=C", NULL}; /* The output is parsed, so it must be in English. */
+        char *environment[] = {"LC_ALL=C", nullptr}; /* The output is parsed, so it must be in English. */
         int r = data_job_start(d, name, argv, environment);
 
         if (r == 0 || r == -EBUSY)
@@ -85,7 +85,7 @@ static enum data_step_result run_basebackup(struct data_context *d, struct pg_cl
                 slot,    "--no-password", "--progress"};
         char **argv = calloc(ARRAY_SIZE(fixed) + count + 1, sizeof(*argv));
 
-        if (argv == NULL)
+        if (argv == nullptr)
                 abort();
         memcpy(argv, fixed, sizeof(fixed));
         for (size_t i = 0; i < count; i++)
@@ -117,8 +117,8 @@ static enum data_step_result start_clone(struct data_context *d)
         if (step != DATA_STEP_DONE)
                 return step;
         auto_free struct pg_clone_destination *places =
-                pg_passfile_write(d) ? pg_prepare_clone_destinations(d, &count) : NULL;
-        if (places == NULL) {
+                pg_passfile_write(d) ? pg_prepare_clone_destinations(d, &count) : nullptr;
+        if (places == nullptr) {
                 if (pg->space_shortage_count > 0 && !d->empty && !pg->replacing)
                         data_keep_offer_deletion(d);
                 return DATA_STEP_FAILED;
@@ -132,7 +132,7 @@ static void report_progress(struct data_context *d)
         const char *percent = strrchr(d->job.output_tail, '%');
         const char *start = percent;
 
-        while (start != NULL && start > d->job.output_tail && start[-1] >= '0' && start[-1] <= '9')
+        while (start != nullptr && start > d->job.output_tail && start[-1] >= '0' && start[-1] <= '9')
                 start--;
         if (start != percent)
                 data_set_status(d, "copying the data from %s: %.*s%%", data_primary_name(d),
@@ -234,7 +234,7 @@ static enum data_step_result install_new_data(struct data_context *d)
         pg_resolve_data_path(d, keeps ? PG_OLD_DIR_SUFFIX : DISCARDED_SUFFIX, old);
         r = rotate_old_directory(old);
         if (r == 0)
-                r = swap_data_directories(pg_resolve_data_path(d, NULL, data), made, old);
+                r = swap_data_directories(pg_resolve_data_path(d, nullptr, data), made, old);
         if (r != 0) {
                 data_set_status(d, "cannot replace %s with the new copy %s: %s", d->settings.data, made,
                                 data_error_text(-r));
@@ -321,7 +321,7 @@ static uint64_t parse_divergence_lsn(const char *message)
         const char *at = strstr(message, "diverged at WAL location ");
         unsigned int high, low;
 
-        return at != NULL && sscanf(at, "diverged at WAL location %X/%X", &high, &low) == 2
+        return at != nullptr && sscanf(at, "diverged at WAL location %X/%X", &high, &low) == 2
                        ? (uint64_t)high << 32 | low
                        : 0;
 }
@@ -330,9 +330,8 @@ static enum data_step_result start_rewind(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
         char *program = PG_PROGRAM_PATH(d, "pg_rewind"), from[2048];
-        char *argv[] = {
-                program, "--target-pgdata", d->settings.data, "--source-server", from, "--no-ensure-shutdown",
-                NULL};
+        char *argv[] = {program, "--target-pgdata",      d->settings.data, "--source-server",
+                        from,    "--no-ensure-shutdown", nullptr};
 
         pg_build_primary_conninfo(d, from, sizeof(from));
         pg_conninfo_add(from, sizeof(from), "application_name", "haven-rewind");

@@ -30,15 +30,16 @@ void pg_slot_name(const struct data_context *d, uint8_t node, char *to, size_t s
 bool pg_slot_create(PGconn *conn, const char *name, bool reserve_wal)
 {
         const char *values[] = {name, reserve_wal ? "true" : "false"};
-        auto_pqclear PGresult *r = pg_query(
-                conn, DATA_TIMEOUT_MS, "select pg_create_physical_replication_slot($1, $2)", 2, values, NULL);
+        auto_pqclear PGresult *r =
+                pg_query(conn, DATA_TIMEOUT_MS, "select pg_create_physical_replication_slot($1, $2)", 2,
+                         values, nullptr);
 
-        return r != NULL;
+        return r != nullptr;
 }
 
 void pg_slot_drop(PGconn *conn, const char *name)
 {
-        PQclear(pg_query(conn, DATA_TIMEOUT_MS, "select pg_drop_replication_slot($1)", 1, &name, NULL));
+        PQclear(pg_query(conn, DATA_TIMEOUT_MS, "select pg_drop_replication_slot($1)", 1, &name, nullptr));
 }
 
 /* Returns the other node that a slot belongs to, or DATA_NO_NODE if there is none in this group. */
@@ -68,7 +69,7 @@ void pg_slots_maintain(struct data_context *d)
                           "and slot_name like 'haven\\_%' union all "
                           "select slot_name, null, null from pg_replication_slots where active");
 
-        if (rows == NULL)
+        if (rows == nullptr)
                 return;
         for (int i = 0; i < PQntuples(rows); i++) {
                 const char *slot = pg_get_string(rows, i, 0);

@@ -50,10 +50,10 @@ static int find_standby_priority(const char *list, const char *standby)
         size_t n = strlen(standby);
         int place = 1;
 
-        for (const char *at = strchr(list, '"'); at != NULL; place++) {
+        for (const char *at = strchr(list, '"'); at != nullptr; place++) {
                 const char *end = strchr(at + 1, '"');
 
-                if (end == NULL)
+                if (end == nullptr)
                         return 0;
                 if ((size_t)(end - at - 1) == n && strncmp(at + 1, standby, n) == 0)
                         return place;
@@ -123,7 +123,7 @@ void pg_sync_names_build(const struct data_context *d, uint64_t nodes, char *to,
         text_copy(to, size, empty_standby_list(d));
         if (nodes == 0)
                 return;
-        for (const char *at = before; (at = strstr(at, DUMMY_STANDBY_NAME)) != NULL;
+        for (const char *at = before; (at = strstr(at, DUMMY_STANDBY_NAME)) != nullptr;
              at += strlen(DUMMY_STANDBY_NAME))
                 dummies++;
         do {
@@ -137,7 +137,7 @@ static void send_checkpoint_when_connected(struct pg_engine *pg, uint32_t ms)
         if (pg_wait_for_connect(pg->checkpoint_conn, ms) &&
             PQsendQuery(pg->checkpoint_conn, "checkpoint") != 1) {
                 PQfinish(pg->checkpoint_conn);
-                pg->checkpoint_conn = NULL;
+                pg->checkpoint_conn = nullptr;
         }
 }
 
@@ -151,9 +151,9 @@ void pg_start_checkpoint(struct data_context *d, bool proves)
         const struct pg_connect_option options[] = {
                 {"host", pg->postmaster.socket_dir}, {"port", port},
                 {"user", d->settings.user},          {"dbname", PQdb(pg->conn)},
-                {"application_name", "haven"},       {NULL, NULL}};
+                {"application_name", "haven"},       {nullptr, nullptr}};
 
-        if (pg->checkpoint_conn != NULL)
+        if (pg->checkpoint_conn != nullptr)
                 return;
         text_format(port, sizeof(port), "%u", pg->postmaster.port);
         pg->checkpoint_conn = pg_begin_connect(options);
@@ -165,7 +165,7 @@ static void poll_checkpoint(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
 
-        if (pg->checkpoint_conn == NULL)
+        if (pg->checkpoint_conn == nullptr)
                 return;
         if (pg_is_connecting(pg->checkpoint_conn)) {
                 send_checkpoint_when_connected(pg, CONNECT_POLL_MS);
@@ -176,7 +176,7 @@ static void poll_checkpoint(struct data_context *d)
         auto_pqclear PGresult *result = PQgetResult(pg->checkpoint_conn);
         bool done = PQresultStatus(result) == PGRES_COMMAND_OK;
         PQfinish(pg->checkpoint_conn);
-        pg->checkpoint_conn = NULL;
+        pg->checkpoint_conn = nullptr;
         if (done && pg->checkpoint_verifies_sync && pg->state.sync_names[0] != '\0') {
                 pg->sync_enforced = true;
                 text_copy(pg->sync_enforced_for, sizeof(pg->sync_enforced_for), pg->state.start_time);
@@ -205,7 +205,7 @@ static void verify_sync_enforced(struct data_context *d)
                 /* According to the state file, an earlier haven-data process has verified that this server
                  * process honors synchronous_standby_names. */
                 pg->sync_enforced = true;
-        } else if (!pg->sync_enforced && pg->checkpoint_conn == NULL) {
+        } else if (!pg->sync_enforced && pg->checkpoint_conn == nullptr) {
                 pg_start_checkpoint(d, true);
         }
 }
@@ -239,15 +239,15 @@ static bool record_sync_start_lsn(struct pg_engine *pg, uint64_t nodes)
 {
         auto_pqclear PGresult *now =
                 nodes == 0
-                        ? NULL
+                        ? nullptr
                         : pg_select(pg->conn,
                                     "select pg_wal_lsn_diff(case when pg_is_in_recovery() then "
                                     "pg_last_wal_replay_lsn() else pg_current_wal_flush_lsn() end, '0/0')");
 
-        for (uint8_t i = 0; now != NULL && i < DATA_NODES_MAX; i++)
+        for (uint8_t i = 0; now != nullptr && i < DATA_NODES_MAX; i++)
                 if (nodes >> i & 1)
                         pg->sync_start_lsn[i] = pg_get_number(now, 0, 0);
-        return nodes == 0 || now != NULL;
+        return nodes == 0 || now != nullptr;
 }
 
 void pg_inspect_replicas(struct data_context *d)
@@ -261,9 +261,9 @@ void pg_inspect_replicas(struct data_context *d)
         struct pg_engine *pg = pg_get_engine(d);
         auto_pqclear PGresult *rows = pg_select(pg->conn, sql);
         uint64_t listed = pg_sync_names_parse(d, pg->state.sync_names);
-        bool read = rows != NULL;
+        bool read = rows != nullptr;
 
-        d->inspection.unresponsive = rows == NULL;
+        d->inspection.unresponsive = rows == nullptr;
         verify_sync_enforced(d);
         for (int i = 0; i < PQntuples(rows); i++) {
                 int place = pg->state.in_recovery
@@ -313,13 +313,13 @@ void pg_disconnect_slow_replicas(struct data_context *d)
         char name[DATA_NAME_SIZE + 16];
         const char *value = name;
 
-        for (uint8_t i = 0; i < DATA_NODES_MAX && pg->conn != NULL; i++) {
+        for (uint8_t i = 0; i < DATA_NODES_MAX && pg->conn != nullptr; i++) {
                 if (pg->last_reply_at[i] == 0 ||
                     (data_now_ms() < pg->last_reply_at[i] + SHUTDOWN_REPLY_TIMEOUT_MS &&
                      !(d->desired.asynchronous >> i & 1)))
                         continue;
                 format_standby_name(d, i, name);
-                PQclear(pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 1, &value, NULL));
+                PQclear(pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 1, &value, nullptr));
         }
 }
 
@@ -369,8 +369,9 @@ static bool set_sync_slots(struct data_context *d, uint64_t nodes, bool changing
             (!changing && data_now_ms() < pg->sync_slots_due))
                 return true;
         format_sync_slots(d, nodes, slots, sizeof(slots));
-        auto_pqclear PGresult *shown = changing ? NULL : pg_select(pg->conn, "show " PG_SYNC_SLOTS_PARAMETER);
-        bool differs = changing || (shown != NULL && strcmp(pg_get_string(shown, 0, 0), slots) != 0);
+        auto_pqclear PGresult *shown =
+                changing ? nullptr : pg_select(pg->conn, "show " PG_SYNC_SLOTS_PARAMETER);
+        bool differs = changing || (shown != nullptr && strcmp(pg_get_string(shown, 0, 0), slots) != 0);
 
         pg->sync_slots_due = data_now_ms() + SYNC_SLOTS_CHECK_MS;
         return !differs || pg_set_parameter(d, PG_SYNC_SLOTS_PARAMETER, slots);

@@ -64,7 +64,7 @@ static void record_expected_slots(struct data_context *d, PGconn *primary)
 {
         auto_pqclear PGresult *names = pg_select(primary, AS_LINES(NAMES_IN_FILE " union " VALID_SLOTS));
 
-        if (names != NULL)
+        if (names != nullptr)
                 save_names(d, pg_get_string(names, 0, 0));
 }
 
@@ -80,7 +80,7 @@ static void report_lost_slots(struct data_context *d)
                 return;
         }
         auto_pqclear PGresult *lost = pg_select(pg->conn, AS_LINES(NAMES_IN_FILE " except " VALID_SLOTS));
-        if (lost == NULL)
+        if (lost == nullptr)
                 return;
         const char *lines = pg_get_string(lost, 0, 0);
         save_names(d, lines);
@@ -116,7 +116,7 @@ static PGresult *list_primary_slots(struct data_context *d)
         pg_set_interrupt_fd(epoch_is_none(d->desired.switchover) ? d->ipc_fd : -1);
         auto_pqfinish PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
         PGresult *slots = list_slots(conn);
-        if (slots != NULL)
+        if (slots != nullptr)
                 record_expected_slots(d, conn);
         pg_set_interrupt_fd(-1);
         return slots;
@@ -143,11 +143,11 @@ static void set_slot_marker(const struct data_context *d, const char *slot, cons
         for (size_t i = 0; i < ARRAY_SIZE(marks); i++) {
                 const char *path = SLOT_MARKER_PATH(d, slot, marks[i]);
 
-                if ((mark == NULL || strcmp(mark, marks[i]) != 0) && has_slot_marker(d, slot, marks[i]) &&
+                if ((mark == nullptr || strcmp(mark, marks[i]) != 0) && has_slot_marker(d, slot, marks[i]) &&
                     unlink(path) == 0)
                         data_file_sync_parent_or_log(path); /* The markers are set again periodically. */
         }
-        if (mark != NULL && !has_slot_marker(d, slot, mark))
+        if (mark != nullptr && !has_slot_marker(d, slot, mark))
                 (void)pg_touch_file(SLOT_MARKER_PATH(d, slot, mark));
 }
 
@@ -198,7 +198,7 @@ static void update_slot_copy(struct data_context *d, const PGresult *here, int i
 
                 set_slot_marker(d, name, SLOT_COPY_MARKER_FILE);
                 if (!PQgetisnull(there, k, COLUMN_RESTART_LSN))
-                        PQclear(pg_query(conn, DATA_TIMEOUT_MS, advance, 2, values, NULL));
+                        PQclear(pg_query(conn, DATA_TIMEOUT_MS, advance, 2, values, nullptr));
         }
 }
 
@@ -222,16 +222,16 @@ static const char *find_stale_reason(const struct data_context *d, const PGresul
 
         if (pg_get_engine(d)->state.in_recovery &&
             (has_slot_marker(d, name, SLOT_COPY_MARKER_FILE) || pg_get_bool(here, i, COLUMN_SYNCED)))
-                return NULL;
+                return nullptr;
         if (has_wal_status(here, i, "lost"))
                 return "invalidated";
         if (has_wal_status(here, i, "unreserved"))
                 return "exceeds max_slot_wal_keep_size";
         if (pg_get_bool(here, i, COLUMN_ACTIVE))
-                return NULL;
+                return nullptr;
         if (compared && has_slot_marker(d, name, SLOT_ORIGINAL_MARKER_FILE))
                 return "left on this former primary";
-        return has_wal_status(here, i, "extended") ? "inactive, retains more WAL than max_wal_size" : NULL;
+        return has_wal_status(here, i, "extended") ? "inactive, retains more WAL than max_wal_size" : nullptr;
 }
 
 static void report_stale_slots(struct data_context *d, const PGresult *here, bool compared)
@@ -242,7 +242,7 @@ static void report_stale_slots(struct data_context *d, const PGresult *here, boo
         for (int i = 0; i < PQntuples(here); i++) {
                 const char *why = find_stale_reason(d, here, i, compared);
 
-                if (why == NULL)
+                if (why == nullptr)
                         continue;
                 text_format(text, sizeof(text), "%s (%s)", pg_get_string(here, i, COLUMN_NAME), why);
                 pg_name_list_add(&names, text);
@@ -300,11 +300,11 @@ static void sync_slots_with_primary(struct data_context *d, const PGresult *befo
 {
         auto_pqclear PGresult *there = list_primary_slots(d);
 
-        if (there == NULL)
+        if (there == nullptr)
                 return;
         update_slot_copies(d, before, there);
         auto_pqclear PGresult *here = list_slots(pg_get_engine(d)->conn);
-        if (here != NULL) {
+        if (here != nullptr) {
                 report_stale_slots(d, here, true);
                 report_missing_slots(d, here, there);
         }
@@ -315,7 +315,7 @@ void pg_user_slots_maintain(struct data_context *d)
         struct pg_engine *pg = pg_get_engine(d);
         auto_pqclear PGresult *here = list_slots(pg->conn);
 
-        if (here == NULL)
+        if (here == nullptr)
                 return;
         for (int i = 0; i < PQntuples(here); i++)
                 if (!pg->state.in_recovery)
@@ -323,7 +323,7 @@ void pg_user_slots_maintain(struct data_context *d)
                 /* A consumer reads from this slot on the replica, so haven must not treat the slot as its own
                  * copy. */
                 else if (pg_get_bool(here, i, COLUMN_ACTIVE))
-                        set_slot_marker(d, pg_get_string(here, i, COLUMN_NAME), NULL);
+                        set_slot_marker(d, pg_get_string(here, i, COLUMN_NAME), nullptr);
         report_lost_slots(d);
         if (!pg->state.in_recovery)
                 report_bound_slots(d, here);

@@ -29,11 +29,12 @@ static PGresult *query_tablespaces(struct data_context *d)
         auto_pqfinish PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
 
         pg_set_interrupt_fd(d->ipc_fd);
-        PGresult *r = pg_query(conn, SIZE_QUERY_TIMEOUT_MS, sql, 0, NULL, NULL);
+        PGresult *r = pg_query(conn, SIZE_QUERY_TIMEOUT_MS, sql, 0, nullptr, nullptr);
         pg_set_interrupt_fd(-1);
-        if (r == NULL)
+        if (r == nullptr)
                 data_set_status(d, "cannot copy the data from the primary %s yet: %s", data_primary_name(d),
-                                conn == NULL ? why : "the primary did not report the size of its databases");
+                                conn == nullptr ? why
+                                                : "the primary did not report the size of its databases");
         return r;
 }
 
@@ -74,7 +75,7 @@ static bool prepare_data_destination(struct data_context *d, struct pg_clone_des
         text_format(to->option, sizeof(to->option), "--pgdata=%s",
                     pg_resolve_data_path(d, PG_NEW_DIR_SUFFIX, path));
         text_copy(to->disk, sizeof(to->disk), dirname(path));
-        if (pg_is_mount_point(pg_resolve_data_path(d, NULL, path)))
+        if (pg_is_mount_point(pg_resolve_data_path(d, nullptr, path)))
                 return data_fail(
                         d,
                         "cannot replace %s with a new copy, because that directory is a mount point and cannot be renamed; set 'data' in haven.conf to a subdirectory of the mount point",
@@ -102,7 +103,7 @@ static bool choose_staging_directory(struct data_context *d, const char *name, c
 static bool prepare_wal_destination(struct data_context *d, struct pg_clone_destination *to)
 {
         char path[PG_PATH_SIZE];
-        int r = pg_layout_find_regular_location(d, PG_WAL_LINK, NULL, to->disk);
+        int r = pg_layout_find_regular_location(d, PG_WAL_LINK, nullptr, to->disk);
 
         if (r != 0)
                 return data_fail(
@@ -210,10 +211,10 @@ struct pg_clone_destination *pg_prepare_clone_destinations(struct data_context *
         auto_pqclear PGresult *rows = query_tablespaces(d);
 
         pg_get_engine(d)->space_shortage_count = 0;
-        if (rows == NULL)
-                return NULL;
+        if (rows == nullptr)
+                return nullptr;
         struct pg_clone_destination *all = calloc((size_t)PQntuples(rows) + 2, sizeof(*all));
-        if (all == NULL)
+        if (all == nullptr)
                 abort();
         bool is_possible = prepare_data_destination(d, &all[0]) && prepare_wal_destination(d, &all[1]);
         size_t count = all[1].option[0] == '\0' ? 1 : 2;
@@ -230,14 +231,14 @@ struct pg_clone_destination *pg_prepare_clone_destinations(struct data_context *
         if (is_possible && fits)
                 return all;
         free(all);
-        return NULL;
+        return nullptr;
 }
 
 /* Returns true for an entry that holds database files, which the new copy must not share with the old one. */
 static bool is_database_entry(const char *name)
 {
         return strcmp(name, "base") == 0 || strcmp(name, "global") == 0 || strncmp(name, "haven", 5) == 0 ||
-               (strncmp(name, "pg_", 3) == 0 && strchr(name, '.') == NULL && strcmp(name, "pg_log") != 0);
+               (strncmp(name, "pg_", 3) == 0 && strchr(name, '.') == nullptr && strcmp(name, "pg_log") != 0);
 }
 
 int pg_copy_symlinks_to_clone(const struct data_context *d)
@@ -245,7 +246,7 @@ int pg_copy_symlinks_to_clone(const struct data_context *d)
         char made[PG_PATH_SIZE], target[PG_PATH_SIZE];
         auto_closedir DIR *dir = opendir(d->settings.data);
 
-        if (dir == NULL)
+        if (dir == nullptr)
                 return errno == ENOENT ? 0 : -errno;
         pg_resolve_data_path(d, PG_NEW_DIR_SUFFIX, made);
         for (const struct dirent *entry; (entry = directory_next(dir));) {

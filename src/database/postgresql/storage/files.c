@@ -74,7 +74,7 @@ int pg_copy_file(const char *from, const char *to)
                 return -errno;
         text_format(partial, sizeof(partial), "%s.new", to);
         int out = open(partial, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-        while (out != -1 && (n = sendfile(out, in, NULL, 1 << 24)) > 0)
+        while (out != -1 && (n = sendfile(out, in, nullptr, 1 << 24)) > 0)
                 ;
         int r = n == -1 || fsync(out) == -1 || rename(partial, to) == -1 ? -errno : 0;
         cleanup_close(&out);

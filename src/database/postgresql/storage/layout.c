@@ -61,7 +61,9 @@ static int read_link(const char *link, char to[static PG_PATH_SIZE])
                 return n == -1 ? -errno : -ENAMETOOLONG;
         target[n] = '\0';
         text_format(joined, sizeof(joined), "%.*s/%s", (int)(strrchr(link, '/') - link), link, target);
-        const char *path = target[0] == '/' ? target : realpath(joined, resolved) != NULL ? resolved : joined;
+        const char *path = target[0] == '/'                        ? target
+                           : realpath(joined, resolved) != nullptr ? resolved
+                                                                   : joined;
         if (!text_copy(to, LINK_TARGET_MAX, path))
                 return -ENAMETOOLONG;
         trim_slashes(to);
@@ -77,7 +79,7 @@ char *pg_resolve_data_path(const struct data_context *d, const char *suffix, cha
         for (int depth = 0; depth < 8 && read_link(to, target) == 0; depth++)
                 text_copy(to, PG_PATH_SIZE, target);
         size_t n = strlen(to);
-        if (suffix != NULL)
+        if (suffix != nullptr)
                 text_format(to + n, PG_PATH_SIZE - n, ".%s", suffix);
         return to;
 }
@@ -86,11 +88,11 @@ bool pg_is_inside_data_dir(const struct data_context *d, const char *path)
 {
         char data[PATH_MAX], resolved[PATH_MAX];
 
-        if (realpath(d->settings.data, data) != NULL && realpath(path, resolved) != NULL)
+        if (realpath(d->settings.data, data) != nullptr && realpath(path, resolved) != nullptr)
                 return path_is_within(resolved, data);
         text_copy(data, sizeof(data), d->settings.data);
         trim_slashes(data);
-        return path_is_within(path, data) || path_is_within(path, pg_resolve_data_path(d, NULL, data));
+        return path_is_within(path, data) || path_is_within(path, pg_resolve_data_path(d, nullptr, data));
 }
 
 static bool device_differs_from_parent(const char *path)
@@ -118,26 +120,26 @@ bool pg_is_mount_point(const char *path)
  * as ".haven-old.2". Otherwise returns NULL. */
 static const char *find_alt_dir_suffix(const char *path)
 {
-        const char *suffix = NULL;
+        const char *suffix = nullptr;
 
-        for (const char *at = strstr(path, ALT_DIR_INFIX); at != NULL; at = strstr(at + 1, ALT_DIR_INFIX))
+        for (const char *at = strstr(path, ALT_DIR_INFIX); at != nullptr; at = strstr(at + 1, ALT_DIR_INFIX))
                 suffix = at;
-        if (suffix == NULL)
-                return NULL;
+        if (suffix == nullptr)
+                return nullptr;
         const char *kind = suffix + strlen(ALT_DIR_INFIX), *dot = strchr(kind, '.');
-        if (dot == NULL)
-                return is_number(kind) || strcmp(kind, "old") == 0 ? suffix : NULL;
+        if (dot == nullptr)
+                return is_number(kind) || strcmp(kind, "old") == 0 ? suffix : nullptr;
         bool is_known = text_starts_with(kind, "old.") || text_starts_with(kind, ALT_DIR_KIND_NEW ".") ||
                         text_starts_with(kind, ALT_DIR_KIND_DISCARDED ".");
-        return is_known && is_number(dot + 1) ? suffix : NULL;
+        return is_known && is_number(dot + 1) ? suffix : nullptr;
 }
 
 static bool is_temporary_alt_dir(const char *path)
 {
         const char *suffix = find_alt_dir_suffix(path);
 
-        return suffix != NULL && (text_starts_with(suffix, ALT_DIR_INFIX ALT_DIR_KIND_NEW) ||
-                                  text_starts_with(suffix, ALT_DIR_INFIX ALT_DIR_KIND_DISCARDED));
+        return suffix != nullptr && (text_starts_with(suffix, ALT_DIR_INFIX ALT_DIR_KIND_NEW) ||
+                                     text_starts_with(suffix, ALT_DIR_INFIX ALT_DIR_KIND_DISCARDED));
 }
 
 static void strip_alt_dir_suffix(const char *path, char to[static PG_PATH_SIZE])
@@ -145,10 +147,10 @@ static void strip_alt_dir_suffix(const char *path, char to[static PG_PATH_SIZE])
         const char *suffix;
 
         text_copy(to, PG_PATH_SIZE, path);
-        while ((suffix = find_alt_dir_suffix(to)) != NULL) {
+        while ((suffix = find_alt_dir_suffix(to)) != nullptr) {
                 to[suffix - to] = '\0';
                 char *last = strrchr(to, '/');
-                if (last != NULL && last != to && strcmp(last + 1, NESTED_ALT_DIR_NAME) == 0)
+                if (last != nullptr && last != to && strcmp(last + 1, NESTED_ALT_DIR_NAME) == 0)
                         *last = '\0';
         }
 }
@@ -168,7 +170,7 @@ static size_t build_alt_dir_prefix(const char *path, char to[static PG_PATH_SIZE
 {
         const char *suffix = find_alt_dir_suffix(path);
 
-        if (suffix != NULL)
+        if (suffix != nullptr)
                 return text_format(to, PG_PATH_SIZE, "%.*s" ALT_DIR_INFIX, (int)(suffix - path), path);
         return text_format(to, PG_PATH_SIZE, "%s%s" ALT_DIR_INFIX, path,
                            can_create_sibling_dir(path) ? "" : "/" NESTED_ALT_DIR_NAME);
@@ -251,12 +253,12 @@ static bool is_destination_free(const struct linked_dir *linked, const char *dir
         auto_closedir DIR *dir = opendir(directory);
         bool occupied = false;
 
-        if (dir == NULL)
+        if (dir == nullptr)
                 return errno == ENOENT;
         for (const struct dirent *entry; !occupied && (entry = directory_next(dir));) {
                 const char *path = PATH_FORMAT("%s/%s", directory, entry->d_name);
                 occupied = entry_belongs_to_dir(linked, entry->d_name) ||
-                           (find_alt_dir_suffix(path) != NULL && !is_temporary_alt_dir(path) &&
+                           (find_alt_dir_suffix(path) != nullptr && !is_temporary_alt_dir(path) &&
                             strcmp(path, linked->target) != 0);
         }
         return !occupied;
@@ -265,12 +267,12 @@ static bool is_destination_free(const struct linked_dir *linked, const char *dir
 static int move_files(const struct linked_dir *linked, const char *from, const char *to)
 {
         auto_closedir DIR *dir = opendir(from);
-        int r = dir == NULL ? -errno : 0;
+        int r = dir == nullptr ? -errno : 0;
 
-        while (dir != NULL && r == 0) {
+        while (dir != nullptr && r == 0) {
                 errno = 0;
                 const struct dirent *entry = readdir(dir);
-                if (entry == NULL) {
+                if (entry == nullptr) {
                         r = -errno;
                         break;
                 }
@@ -310,7 +312,7 @@ static int finish_move(struct linked_dir *linked, const char *to)
         r = directory_sync_parent(linked->link);
         if (r == 0)
                 r = directory_sync_parent(linked->journal);
-        if (r == 0 && find_alt_dir_suffix(linked->target) != NULL)
+        if (r == 0 && find_alt_dir_suffix(linked->target) != nullptr)
                 (void)rmdir(linked->target);
         text_copy(linked->target, sizeof(linked->target), to);
         return r;
@@ -339,7 +341,7 @@ static int move_linked_dir(struct linked_dir *linked, const char *to)
         r = symlink(to, linked->journal) == 0 ? directory_sync_parent(linked->journal) : -errno;
         if (r == 0)
                 r = finish_move(linked, to);
-        if (r != 0 && find_alt_dir_suffix(to) != NULL && !has_unfinished_move(linked))
+        if (r != 0 && find_alt_dir_suffix(to) != nullptr && !has_unfinished_move(linked))
                 (void)rmdir(to);
         return r;
 }
@@ -364,7 +366,7 @@ static bool move_to_regular_location(struct data_context *d, struct linked_dir *
 
         if (r != 0 && has_unfinished_move(linked))
                 return check_move_result(d, linked, to, r);
-        if (find_alt_dir_suffix(linked->target) == NULL)
+        if (find_alt_dir_suffix(linked->target) == nullptr)
                 return true;
         strip_alt_dir_suffix(linked->target, home);
         r = move_linked_dir(linked, home);
@@ -431,7 +433,7 @@ static int is_oid(const struct dirent *entry)
 static bool for_each_linked_dir(struct data_context *d, linked_dir_fn *action)
 {
         const char *path = PG_DATA_PATH(d, "pg_tblspc");
-        struct dirent **entries = NULL;
+        struct dirent **entries = nullptr;
 
         if (!pg_has_data(d))
                 return true;
@@ -460,14 +462,14 @@ int pg_layout_find_regular_location(const struct data_context *d, const char *na
         int r = read_linked_dir(d, name, &linked);
 
         to[0] = '\0';
-        if (on_primary != NULL && (r == -ENOENT || r == -EINVAL))
+        if (on_primary != nullptr && (r == -ENOENT || r == -EINVAL))
                 r = text_copy(linked.target, LINK_TARGET_MAX, on_primary) ? 0 : -ENAMETOOLONG;
         else if (r == -ENOENT)
                 r = read_recorded_path(pg_layout_wal_record_path(d, record), linked.target);
         if (r != 0)
                 return r == -ENOENT || r == -EINVAL ? 0 : r;
         trim_slashes(linked.target);
-        if (on_primary != NULL || !pg_is_inside_data_dir(d, linked.target))
+        if (on_primary != nullptr || !pg_is_inside_data_dir(d, linked.target))
                 strip_alt_dir_suffix(linked.target, to);
         return 0;
 }
@@ -476,7 +478,7 @@ static void record_wal_directory(const struct data_context *d)
 {
         char home[PG_PATH_SIZE], record[PG_PATH_SIZE], recorded[PG_PATH_SIZE];
 
-        if (pg_layout_find_regular_location(d, PG_WAL_LINK, NULL, home) != 0)
+        if (pg_layout_find_regular_location(d, PG_WAL_LINK, nullptr, home) != 0)
                 return;
         pg_layout_wal_record_path(d, record);
         if (home[0] == '\0')
@@ -529,7 +531,7 @@ size_t pg_layout_find_leftover_dirs(const struct data_context *d, char (*ret_pat
                 const char *dot = strchr(entry->d_name, '.');
                 char *path = ret_paths[n];
 
-                if (!text_starts_with(entry->d_name, TEMP_DIR_RECORD_PREFIX) || dot == NULL)
+                if (!text_starts_with(entry->d_name, TEMP_DIR_RECORD_PREFIX) || dot == nullptr)
                         continue;
                 bool is_valid = (is_number(dot + 1) || strcmp(dot + 1, PG_WAL_LINK) == 0) &&
                                 read_recorded_path(build_state_path(d, entry->d_name, record), path) == 0 &&

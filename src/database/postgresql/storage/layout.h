@@ -33,12 +33,12 @@ char *pg_layout_wal_record_path(const struct data_context *d, char to[static PG_
  * tablespace's OID. Uses the symbolic link in the local data directory, or else `on_primary`, the location on
  * the primary (NULL for the WAL). `to` is "" if there is no separate directory. Returns 0 or a negative
  * errno. */
-[[nodiscard]] int pg_layout_find_regular_location(const struct data_context *d, const char *name, const char *on_primary,
-                                    char to[static PG_PATH_SIZE]);
+[[nodiscard]] int pg_layout_find_regular_location(const struct data_context *d, const char *name,
+                                                  const char *on_primary, char to[static PG_PATH_SIZE]);
 /* Chooses and records the temporary directory that receives the new copy of the WAL or of a tablespace.
  * Returns 0 or a negative errno. */
-[[nodiscard]] int pg_layout_choose_staging_dir(const struct data_context *d, const char *name, const char *home,
-                                 char to[static PG_PATH_SIZE]);
+[[nodiscard]] int pg_layout_choose_staging_dir(const struct data_context *d, const char *name,
+                                               const char *home, char to[static PG_PATH_SIZE]);
 /* The next two functions require that the server is stopped. They return false and set the status text on
  * failure. */
 /* Moves the WAL and the tablespaces out of their regular directories, before the data directory is replaced

@@ -116,7 +116,7 @@ static int save_wal(const struct data_context *d, uint64_t fork, const char *to)
         struct pg_wal_segment segment;
         int r = 0;
 
-        if (dir == NULL)
+        if (dir == nullptr)
                 return -errno;
         for (const struct dirent *entry; r == 0 && (entry = directory_next(dir));) {
                 if (!pg_wal_read_segment_info(wal, entry->d_name, &segment) ||
@@ -134,7 +134,7 @@ static int save_configuration(const struct data_context *d, const char *to)
         auto_closedir DIR *dir = opendir(d->settings.data);
         int r = 0;
 
-        if (dir == NULL)
+        if (dir == nullptr)
                 return -errno;
         for (const struct dirent *entry; r == 0 && (entry = directory_next(dir));) {
                 if (!text_ends_with(entry->d_name, ".conf") || strcmp(entry->d_name, PG_HBA_FILE) == 0 ||
@@ -147,7 +147,7 @@ static int save_configuration(const struct data_context *d, const char *to)
 
 static int make_saved_directory(const struct data_context *d, char to[static PG_PATH_SIZE])
 {
-        time_t now = time(NULL);
+        time_t now = time(nullptr);
         struct tm utc;
         int r = pg_make_directory(pg_path_outside_data_dir(d, SAVED_DIR_SUFFIX, to));
         size_t n = strlen(to);

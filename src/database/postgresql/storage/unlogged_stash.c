@@ -63,7 +63,7 @@ static int for_each_subdirectory(const char *path, const char *prefix, int depth
         auto_closedir DIR *dir = opendir(path);
         int r = 0;
 
-        if (dir == NULL)
+        if (dir == nullptr)
                 return errno == ENOENT ? 0 : -errno;
         for (const struct dirent *entry; r == 0 && (entry = directory_next(dir));) {
                 const char *name = entry->d_name;
@@ -98,18 +98,18 @@ int pg_unlogged_list(const char *directory, unsigned long **ret_numbers, size_t 
         auto_closedir DIR *dir = opendir(directory);
         int r = 0;
 
-        *ret_numbers = NULL;
+        *ret_numbers = nullptr;
         *ret_count = 0;
-        if (dir == NULL)
+        if (dir == nullptr)
                 return errno == ENOENT ? 0 : -errno;
         for (const struct dirent *entry; r == 0 && (entry = directory_next(dir));) {
                 if (!is_init_fork(entry->d_name))
                         continue;
                 unsigned long *number = ARRAY_APPEND(*ret_numbers, *ret_count);
-                if (number == NULL)
+                if (number == nullptr)
                         r = -ENOMEM;
                 else
-                        *number = strtoul(entry->d_name, NULL, 10);
+                        *number = strtoul(entry->d_name, nullptr, 10);
         }
         if (*ret_count > 1)
                 qsort(*ret_numbers, *ret_count, sizeof(**ret_numbers), compare_numbers);
@@ -122,13 +122,13 @@ static int link_relation_files_into_stash(const char *directory, const char *sta
         auto_closedir DIR *dir = opendir(directory);
         int r = 0;
 
-        if (dir == NULL)
+        if (dir == nullptr)
                 return -errno;
         for (const struct dirent *entry; r == 0 && (entry = directory_next(dir));) {
-                unsigned long number = strtoul(entry->d_name, NULL, 10);
+                unsigned long number = strtoul(entry->d_name, nullptr, 10);
 
                 if (is_relation_file(entry->d_name) &&
-                    bsearch(&number, numbers, count, sizeof(*numbers), compare_numbers) != NULL &&
+                    bsearch(&number, numbers, count, sizeof(*numbers), compare_numbers) != nullptr &&
                     link(PATH_FORMAT("%s/%s", directory, entry->d_name),
                          PATH_FORMAT("%s/%s", stash, entry->d_name)) == -1 &&
                     errno != EEXIST)
@@ -140,7 +140,7 @@ static int link_relation_files_into_stash(const char *directory, const char *sta
 static int stash_database(const char *directory, void *any)
 {
         const char *stash = PATH_FORMAT("%s/" STASH_DIR, directory);
-        auto_free unsigned long *numbers = NULL;
+        auto_free unsigned long *numbers = nullptr;
         size_t count;
         int r = pg_unlogged_list(directory, &numbers, &count);
 
@@ -170,7 +170,7 @@ static int for_each_stashed_file(const char *directory, stashed_file_fn *action)
         auto_closedir DIR *dir = opendir(stash);
         int r = 0;
 
-        if (dir == NULL)
+        if (dir == nullptr)
                 return errno == ENOENT ? 0 : -errno;
         for (const struct dirent *entry; r == 0 && (entry = directory_next(dir));)
                 if (entry->d_name[0] != '.')
@@ -236,7 +236,7 @@ static int unstash_init_forks(const char *directory, void *user)
 
 static int remove_stash(const char *directory, void *user)
 {
-        int r = unstash_init_forks(directory, NULL);
+        int r = unstash_init_forks(directory, nullptr);
 
         if (r == 0)
                 r = for_each_stashed_file(directory, remove_stashed_file);
@@ -251,7 +251,7 @@ static uint64_t stashed_checkpoint(const struct data_context *d)
         char text[32] = "";
 
         return data_file_read(PG_DATA_PATH(d, STASH_MARKER_FILE), text, sizeof(text) - 1) > 0
-                       ? strtoull(text, NULL, 10)
+                       ? strtoull(text, nullptr, 10)
                        : 0;
 }
 
@@ -273,14 +273,14 @@ static int discard_all_stashes(const struct data_context *d)
                 return errno == ENOENT ? 0 : -errno;
         int r = file_sync(path);
         if (r == 0)
-                r = pg_for_each_database(d, remove_stash, NULL);
+                r = pg_for_each_database(d, remove_stash, nullptr);
         return r == 0 && unlink(path) == -1 ? -errno : r;
 }
 
 /* The saved files only seem outdated while STASH_MARKER_FILE is unreadable. */
 static int discard_outdated_stashes(const struct data_context *d)
 {
-        return data_file_error() != NULL ? -EIO : discard_all_stashes(d);
+        return data_file_error() != nullptr ? -EIO : discard_all_stashes(d);
 }
 
 static bool check_stash_result(struct data_context *d, int r)
@@ -302,7 +302,7 @@ static int stash_all_databases(const struct data_context *d, uint64_t checkpoint
         if (r == 0 && !same)
                 /* Also remove any saved files of an attempt that was interrupted before it wrote
                  * STASH_MARKER_FILE. */
-                r = pg_for_each_database(d, remove_stash, NULL);
+                r = pg_for_each_database(d, remove_stash, nullptr);
         if (r == 0)
                 r = pg_for_each_database(d, stash_database, &any);
         return r == 0 && any ? write_stash_marker(d, checkpoint) : r;
@@ -315,7 +315,7 @@ bool pg_unlogged_stash(struct data_context *d, uint32_t state, uint64_t checkpoi
         if (state == PG_STATE_IN_PRODUCTION || stashed_checkpoint(d) != checkpoint ||
             pg_is_file_absent(PG_DATA_PATH(d, "standby.signal")))
                 return check_stash_result(d, discard_outdated_stashes(d));
-        return check_stash_result(d, pg_for_each_database(d, unstash_init_forks, NULL));
+        return check_stash_result(d, pg_for_each_database(d, unstash_init_forks, nullptr));
 }
 
 static bool is_stash_outdated(const struct data_context *d, uint64_t checkpoint)
@@ -328,7 +328,7 @@ static bool is_stash_outdated(const struct data_context *d, uint64_t checkpoint)
 bool pg_unlogged_restore(struct data_context *d)
 {
         return is_stash_outdated(d, stashed_checkpoint(d)) ||
-               check_stash_result(d, pg_for_each_database(d, restore_database, NULL));
+               check_stash_result(d, pg_for_each_database(d, restore_database, nullptr));
 }
 
 bool pg_unlogged_remove_stash(struct data_context *d)
@@ -339,9 +339,9 @@ bool pg_unlogged_remove_stash(struct data_context *d)
 void pg_unlogged_expire_stash(struct data_context *d)
 {
         if (!data_file_may_exist(PG_DATA_PATH(d, STASH_MARKER_FILE)) ||
-            !is_stash_outdated(d, stashed_checkpoint(d)) || data_file_error() != NULL)
+            !is_stash_outdated(d, stashed_checkpoint(d)) || data_file_error() != nullptr)
                 return;
-        if (pg_for_each_database(d, undo_restore_database, NULL) == 0 && discard_all_stashes(d) == 0)
+        if (pg_for_each_database(d, undo_restore_database, nullptr) == 0 && discard_all_stashes(d) == 0)
                 data_log_event(
                         d,
                         "the contents of the UNLOGGED tables were discarded, because this node is now a replica and UNLOGGED tables are not replicated");

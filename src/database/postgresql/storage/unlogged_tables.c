@@ -33,9 +33,9 @@ static PGconn *connect_by_oid(struct data_context *d, const char *oid)
         char why[DATA_TEXT_SIZE];
         auto_pqclear PGresult *r =
                 pg_query(pg_get_engine(d)->conn, DATA_TIMEOUT_MS,
-                         "select datname from pg_database where oid = $1::oid", 1, &oid, NULL);
+                         "select datname from pg_database where oid = $1::oid", 1, &oid, nullptr);
 
-        return PQntuples(r) == 1 ? pg_connect_local(d, pg_get_string(r, 0, 0), why, sizeof(why)) : NULL;
+        return PQntuples(r) == 1 ? pg_connect_local(d, pg_get_string(r, 0, 0), why, sizeof(why)) : nullptr;
 }
 
 /* Adds the names of the UNLOGGED tables with the given file numbers to s->names. The database's other
@@ -51,7 +51,7 @@ static void add_table_names(struct unlogged_scan *s, const char *directory, cons
         auto_pqclear PGresult *r = pg_select(conn, sql);
         char unknown[64];
 
-        if (r == NULL) {
+        if (r == nullptr) {
                 text_format(unknown, sizeof(unknown), "tables in the database with OID %s",
                             oid_from_directory(directory));
                 pg_name_list_add(&s->names, unknown);
@@ -117,10 +117,10 @@ static int begin_reindex(const char *directory, void *user)
         if (pg_is_file_absent(u->reindex_file))
                 return 0;
         u->reindex_conn = connect_by_oid(d, oid_from_directory(directory));
-        if (u->reindex_conn != NULL && PQsendQuery(u->reindex_conn, sql) == 1)
+        if (u->reindex_conn != nullptr && PQsendQuery(u->reindex_conn, sql) == 1)
                 return 1;
         PQfinish(u->reindex_conn);
-        u->reindex_conn = NULL;
+        u->reindex_conn = nullptr;
         return 0;
 }
 
@@ -129,10 +129,10 @@ void pg_unlogged_reindex(struct data_context *d, bool search)
         struct pg_unlogged_state *u = &pg_get_engine(d)->unlogged;
         char why[DATA_TEXT_SIZE];
 
-        while (u->reindex_conn != NULL &&
+        while (u->reindex_conn != nullptr &&
                (PQconsumeInput(u->reindex_conn) != 1 || !PQisBusy(u->reindex_conn))) {
                 auto_pqclear PGresult *r = PQgetResult(u->reindex_conn);
-                bool ended = r == NULL, failed = !ended && PQresultStatus(r) != PGRES_COMMAND_OK;
+                bool ended = r == nullptr, failed = !ended && PQresultStatus(r) != PGRES_COMMAND_OK;
 
                 if (failed) {
                         pg_copy_error_message(u->reindex_conn, why, sizeof(why));
@@ -146,9 +146,9 @@ void pg_unlogged_reindex(struct data_context *d, bool search)
                 }
                 if (failed || ended) {
                         PQfinish(u->reindex_conn);
-                        u->reindex_conn = NULL;
+                        u->reindex_conn = nullptr;
                 }
         }
-        if (search && u->reindex_conn == NULL)
+        if (search && u->reindex_conn == nullptr)
                 (void)pg_for_each_database(d, begin_reindex, d);
 }

@@ -61,7 +61,7 @@ static uint64_t find_statistics_oids(const char *data)
         uint64_t found = 0;
         union page page;
 
-        for (const struct dirent *entry; databases != NULL && (entry = readdir(databases)) != NULL;) {
+        for (const struct dirent *entry; databases != nullptr && (entry = readdir(databases)) != nullptr;) {
                 auto_close int fd =
                         openat(dirfd(databases), PATH_FORMAT("%s/" STATISTICS_TOAST, entry->d_name),
                                O_RDONLY | O_CLOEXEC);

@@ -113,7 +113,7 @@ static int spool_unarchived_files(const struct data_context *d, bool by_link, bo
         auto_closedir DIR *dir = opendir(pg_data_path(d, "pg_wal", wal));
         int r = 0;
 
-        if (dir == NULL)
+        if (dir == nullptr)
                 return -errno;
         for (const struct dirent *entry; r == 0 && (entry = directory_next(dir));) {
                 const char *name = entry->d_name;
@@ -185,7 +185,7 @@ static void handle_archive_command_result(struct data_context *d)
         struct pg_archive_state *a = &pg_get_engine(d)->archive;
         const char *path = SPOOL_PATH(d, a->name);
 
-        if (d->side_job.pid != 0 || d->side_job.name == NULL)
+        if (d->side_job.pid != 0 || d->side_job.name == nullptr)
                 return;
         if (d->side_job.status == 0) {
                 mark_archived(d, a->name);
@@ -197,7 +197,7 @@ static void handle_archive_command_result(struct data_context *d)
                             d->side_job.output_tail[0] == '\0' ? "" : ": ", d->side_job.output_tail);
                 a->due = data_now_ms() + ARCHIVE_RETRY_MS;
         }
-        d->side_job.name = NULL;
+        d->side_job.name = nullptr;
 }
 
 static bool is_on_conflicting_timeline(const struct data_context *d, const char *name)
@@ -242,7 +242,7 @@ enum data_step_result pg_archive_move_spool_out_of_datadir(struct data_context *
 void pg_archive_after_rewind(const struct data_context *d)
 {
         auto_closedir DIR *dir = pg_get_engine(d)->archive.mode == PG_ARCHIVE_ALWAYS
-                                         ? NULL
+                                         ? nullptr
                                          : opendir(PG_DATA_PATH(d, "pg_wal"));
 
         for (const struct dirent *entry; (entry = directory_next(dir));)
@@ -272,13 +272,13 @@ static bool queue_for_archiver(const struct data_context *d, const char *name)
 void pg_archive_requeue_spooled(const struct data_context *d)
 {
         auto_closedir DIR *dir = pg_get_engine(d)->archive.mode == PG_ARCHIVE_OFF
-                                         ? NULL
+                                         ? nullptr
                                          : opendir(PG_DATA_PATH(d, UNARCHIVED_WAL_DIR));
 
         for (const struct dirent *entry; (entry = directory_next(dir));) {
                 const char *name = entry->d_name;
 
-                if (d->side_job.name != NULL && strcmp(name, pg_get_engine(d)->archive.name) == 0)
+                if (d->side_job.name != nullptr && strcmp(name, pg_get_engine(d)->archive.name) == 0)
                         /* haven's own archive_command is working on this file, so keep the server's archiver
                          * away from it. The file stays in the spool if the command fails. */
                         mark_archived(d, name);
@@ -333,14 +333,14 @@ static void start_archive_command(struct data_context *d)
                 "select current_setting('archive_command'), current_setting('archive_mode') = 'off' or "
                 "coalesce(current_setting('archive_library', true), '') <> ''");
         char *argv[] = {"/bin/sh",        "-c",    "cd \"$0\" && exec /bin/sh -c \"$1\"",
-                        d->settings.data, command, NULL};
+                        d->settings.data, command, nullptr};
         int error = 0;
 
         pg_archive_expand_command(pg_get_string(r, 0, 0), a->name, command, sizeof(command));
         a->due = data_now_ms() + ARCHIVE_RETRY_MS;
-        if (r != NULL && (command[0] == '\0' || pg_get_bool(r, 0, 1)))
+        if (r != nullptr && (command[0] == '\0' || pg_get_bool(r, 0, 1)))
                 handle_missing_archive_command(d);
-        else if (r != NULL)
+        else if (r != nullptr)
                 error = strlen(command) == sizeof(command) - 1
                                 ? -E2BIG
                                 : data_side_job_start(d, "archive", argv, pg_build_environment(d, false));
@@ -394,7 +394,7 @@ static void warn_if_archiver_failing(struct data_context *d)
         if (PQntuples(r) == 1 && has_archive_status(d, pg_get_string(r, 0, 0), READY_SUFFIX))
                 pg_set_warning(d, PG_WARN_ARCHIVE, "archiving fails for WAL file %s; see %s for the error",
                                pg_get_string(r, 0, 0), pg_get_engine(d)->install.log);
-        else if (r != NULL)
+        else if (r != nullptr)
                 pg_clear_warning(d, PG_WARN_ARCHIVE);
 }
 

@@ -59,7 +59,7 @@ static enum probe_exit_status probe_file(const char *path, long long age_max, lo
 
         if (stat(path, &st) == -1)
                 return report_path_error(path);
-        long long age = (long long)(time(NULL) - st.st_mtime);
+        long long age = (long long)(time(nullptr) - st.st_mtime);
         printf("modified %s ago, %lld bytes\n", duration_format(span_s(age), text), (long long)st.st_size);
         return (age_max > 0 && age > age_max) || st.st_size < size_min ? PROBE_EXIT_THRESHOLD : PROBE_EXIT_OK;
 }
@@ -149,12 +149,12 @@ static enum probe_exit_status probe_process(const char *program, long long minim
         auto_closedir DIR *all = proc_open_all();
         long long count = 0, dead = 0;
 
-        if (all == NULL)
+        if (all == nullptr)
                 return report_path_error("/proc");
         for (pid_t pid; (pid = proc_next_pid(all));) {
                 if (pid == getpid() || !process_matches_program(pid, program))
                         continue;
-                char state = proc_read_state(pid, NULL);
+                char state = proc_read_state(pid, nullptr);
                 if (state == 'Z' || state == 'X' || state == 0)
                         dead++;
                 else
@@ -216,10 +216,10 @@ static struct libsystemd lib;
 
 static int read_property(sd_bus *bus, const char *path, const char *name, char ret_text[static STATE_SIZE])
 {
-        sd_bus_message *reply = NULL;
+        sd_bus_message *reply = nullptr;
         const char *value = "";
         int r = lib.sd_bus_call_method(bus, SYSTEMD_NAME, path, "org.freedesktop.DBus.Properties", "Get",
-                                       NULL, &reply, "ss", SYSTEMD_NAME ".Unit", name);
+                                       nullptr, &reply, "ss", SYSTEMD_NAME ".Unit", name);
 
         if (r >= 0)
                 r = lib.sd_bus_message_read(reply, "v", "s", &value);
@@ -231,8 +231,8 @@ static int read_property(sd_bus *bus, const char *path, const char *name, char r
 /* Returns a negative errno if systemd cannot be asked. */
 static int read_unit_state(const char *unit, struct unit_state *ret_state)
 {
-        sd_bus *bus = NULL;
-        char *path = NULL;
+        sd_bus *bus = nullptr;
+        char *path = nullptr;
         int r = libsystemd_load(&lib);
 
         if (r >= 0)

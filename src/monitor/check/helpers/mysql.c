@@ -21,10 +21,10 @@ static int errno_from_message(const char *text)
 {
         const char *at = strstr(text, "system error: ");
 
-        if (at != NULL)
+        if (at != nullptr)
                 return atoi(at + strlen("system error: "));
         at = strrchr(text, '(');
-        return at == NULL ? 0 : atoi(at + 1);
+        return at == nullptr ? 0 : atoi(at + 1);
 }
 
 [[noreturn]] static void exit_with_connection_error(unsigned code, const char *text)
@@ -48,8 +48,8 @@ static int errno_from_message(const char *text)
                                error == ECONNREFUSED ? "" : strerror(error));
         case CR_UNKNOWN_HOST: sql_probe_exit(REASON_NAME_NOT_FOUND, "%s", "");
         case CR_SSL_CONNECTION_ERROR:
-                sql_probe_exit(strstr(text, "certificate") != NULL ||
-                                               strstr(text, "Hostname verification") != NULL
+                sql_probe_exit(strstr(text, "certificate") != nullptr ||
+                                               strstr(text, "Hostname verification") != nullptr
                                        ? REASON_CERTIFICATE
                                        : REASON_TLS,
                                "%s", text);
@@ -118,8 +118,8 @@ static void trust_system_certificates(void)
 
 static void log_in(const struct sql_probe_settings *settings)
 {
-        MYSQL *done = NULL;
-        my_bool yes = 1, verify = settings->verify != NULL;
+        MYSQL *done = nullptr;
+        my_bool yes = 1, verify = settings->verify != nullptr;
         /* If the certificate must be verified, connect by host name, because the library compares the
          * certificate with the `host` argument. */
         const char *host = verify ? settings->verify : settings->address;
@@ -129,24 +129,24 @@ static void log_in(const struct sql_probe_settings *settings)
         mysql_options(mysql, MYSQL_OPT_PROTOCOL, &tcp);
         /* Disable LOAD DATA LOCAL, with which a malicious server could read files on this machine. */
         mysql_options(mysql, MYSQL_OPT_LOCAL_INFILE, &off);
-        if (settings->source != NULL)
+        if (settings->source != nullptr)
                 mysql_options(mysql, MYSQL_OPT_BIND, settings->source);
         /* Set this option even if TLS is off. MariaDB Connector/C 3.4 verifies certificates by default, and
          * would then insist on TLS. */
         mysql_options(mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verify);
         if (settings->tls) {
                 mysql_options(mysql, MYSQL_OPT_SSL_ENFORCE, &yes);
-                if (verify && settings->ca == NULL)
+                if (verify && settings->ca == nullptr)
                         trust_system_certificates();
                 else
                         mysql_options(mysql, MYSQL_OPT_SSL_CA, settings->ca);
         }
         for (int wanted =
                      mysql_real_connect_start(&done, mysql, host, settings->user, settings->password,
-                                              settings->database, (unsigned)atoi(settings->port), NULL, 0);
+                                              settings->database, (unsigned)atoi(settings->port), nullptr, 0);
              wanted != 0;)
                 wanted = mysql_real_connect_cont(&done, mysql, wait_for_socket(wanted));
-        if (done == NULL)
+        if (done == nullptr)
                 exit_with_mysql_error();
 }
 
@@ -160,11 +160,11 @@ int main(void)
 {
         const struct sql_probe_settings l = sql_probe_init();
         MYSQL_RES *result;
-        MYSQL_ROW row = NULL;
+        MYSQL_ROW row = nullptr;
         int failed = 0;
 
-        mysql = mysql_init(NULL);
-        if (mysql == NULL)
+        mysql = mysql_init(nullptr);
+        if (mysql == nullptr)
                 sql_probe_exit(REASON_LOCAL_ERROR, "out of memory");
         atexit(close_connection);
         log_in(&l);
@@ -175,11 +175,11 @@ int main(void)
         if (mysql_field_count(mysql) == 0)
                 sql_probe_evaluate_and_exit(&l, ""); /* The statement has no result set. */
         result = mysql_use_result(mysql);
-        if (result == NULL)
+        if (result == nullptr)
                 exit_with_mysql_error();
         for (int wanted = mysql_fetch_row_start(&row, result); wanted != 0;)
                 wanted = mysql_fetch_row_cont(&row, result, wait_for_socket(wanted));
-        if (row == NULL && mysql_errno(mysql) != 0)
+        if (row == nullptr && mysql_errno(mysql) != 0)
                 exit_with_mysql_error();
-        sql_probe_evaluate_and_exit(&l, row == NULL ? NULL : row[0] == NULL ? "" : row[0]);
+        sql_probe_evaluate_and_exit(&l, row == nullptr ? nullptr : row[0] == nullptr ? "" : row[0]);
 }

@@ -22,7 +22,7 @@ static int errno_from_message(const char *text)
                                     EACCES,       EMFILE,    ENFILE,     ENOBUFS};
 
         for (size_t i = 0; i < ARRAY_SIZE(known); i++)
-                if (strstr(text, strerror(known[i])) != NULL)
+                if (strstr(text, strerror(known[i])) != nullptr)
                         return known[i];
         return 0;
 }
@@ -41,10 +41,10 @@ static const char *find_sqlstate(const char *text)
 {
         static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
-        for (const char *at = text; (at = strstr(at, ":  ")) != NULL; at += 3)
+        for (const char *at = text; (at = strstr(at, ":  ")) != nullptr; at += 3)
                 if (strspn(at + 3, digits) == 5 && at[8] == ':')
                         return at + 3;
-        return NULL;
+        return nullptr;
 }
 
 /* Reports a connection or login error, and exits. */
@@ -54,19 +54,20 @@ static const char *find_sqlstate(const char *text)
         const char *sqlstate = find_sqlstate(text);
         int error = errno_from_message(text);
 
-        text = cause == NULL ? text : cause + strlen(" failed: ");
-        if (sqlstate != NULL)
+        text = cause == nullptr ? text : cause + strlen(" failed: ");
+        if (sqlstate != nullptr)
                 sql_probe_exit(reason_from_sqlstate(sqlstate), "%s", sqlstate + strlen("28P01: "));
         if (PQconnectionNeedsPassword(conn) == 1)
                 sql_probe_exit(REASON_DENIED, "the server requires a password");
-        if (strstr(text, "closed the connection") != NULL || strstr(text, "unexpected EOF") != NULL)
+        if (strstr(text, "closed the connection") != nullptr || strstr(text, "unexpected EOF") != nullptr)
                 sql_probe_exit(REASON_CLOSED, "%s", "");
         if (error != 0)
                 sql_probe_exit(reason_from_errno(error, connected), "%s",
                                error == ECONNREFUSED ? "" : strerror(error));
-        if (probe_settings->verify != NULL && strstr(text, "certificate") != NULL)
+        if (probe_settings->verify != nullptr && strstr(text, "certificate") != nullptr)
                 sql_probe_exit(REASON_CERTIFICATE, "%s", text);
-        sql_probe_exit(probe_settings->tls && strstr(text, "SSL") != NULL ? REASON_TLS : REASON_BAD_RESPONSE,
+        sql_probe_exit(probe_settings->tls && strstr(text, "SSL") != nullptr ? REASON_TLS
+                                                                             : REASON_BAD_RESPONSE,
                        "%s", text);
 }
 
@@ -83,9 +84,9 @@ static PGconn *start_connection(void)
                 {"user", probe_settings->user},
                 {"password", probe_settings->password},
                 {"dbname", probe_settings->database},
-                {"sslmode", !probe_settings->tls             ? "disable"
-                            : probe_settings->verify == NULL ? "require"
-                                                             : "verify-full"},
+                {"sslmode", !probe_settings->tls                ? "disable"
+                            : probe_settings->verify == nullptr ? "require"
+                                                                : "verify-full"},
                 {"sslrootcert", probe_settings->ca},
                 {"passfile", "/dev/null/none"},
                 {"gssencmode", "disable"},
@@ -115,7 +116,7 @@ static void log_in(PGconn *conn)
         if (PQstatus(conn) == CONNECTION_BAD)
                 exit_with_connection_error(conn);
         PQsetErrorVerbosity(conn, PQERRORS_VERBOSE);
-        PQsetNoticeProcessor(conn, ignore_server_notice, NULL);
+        PQsetNoticeProcessor(conn, ignore_server_notice, nullptr);
         while (next != PGRES_POLLING_OK) {
                 sql_probe_wait_socket(PQsocket(conn), next == PGRES_POLLING_READING ? POLLIN : POLLOUT, -1);
                 next = PQconnectPoll(conn);
@@ -137,12 +138,12 @@ static void evaluate_query_result(PGconn *conn, const PGresult *result)
         case PGRES_SINGLE_TUPLE:
                 sql_probe_evaluate_and_exit(probe_settings,
                                             PQnfields(result) > 0 ? PQgetvalue(result, 0, 0) : "");
-        case PGRES_TUPLES_OK: sql_probe_evaluate_and_exit(probe_settings, NULL);
+        case PGRES_TUPLES_OK: sql_probe_evaluate_and_exit(probe_settings, nullptr);
         case PGRES_EMPTY_QUERY:
         case PGRES_COMMAND_OK: sql_probe_evaluate_and_exit(probe_settings, "");
         default: break;
         }
-        if (sqlstate != NULL)
+        if (sqlstate != nullptr)
                 sql_probe_exit(reason_from_sqlstate(sqlstate), "%s",
                                PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY));
         exit_with_connection_error(conn);
@@ -163,7 +164,7 @@ int main(void)
 
         probe_settings = &l;
         conn = start_connection();
-        if (conn == NULL)
+        if (conn == nullptr)
                 sql_probe_exit(REASON_LOCAL_ERROR, "out of memory");
         atexit(close_connection);
         log_in(conn);
@@ -172,7 +173,7 @@ int main(void)
         for (;;) {
                 while (PQisBusy(conn) == 0) {
                         result = PQgetResult(conn);
-                        if (result == NULL)
+                        if (result == nullptr)
                                 sql_probe_exit(REASON_BAD_RESPONSE, "no response to the query");
                         evaluate_query_result(conn, result);
                 }

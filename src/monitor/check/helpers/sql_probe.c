@@ -41,8 +41,8 @@ static const char *get_setting(const char *name)
         for (const char *at = received_settings.bytes; at < received_settings.bytes + received_settings.n;
              at += strlen(at) + 1)
                 if (strncmp(at, name, length) == 0 && at[length] == '=')
-                        return at[length + 1] == '\0' ? NULL : at + length + 1;
-        return NULL;
+                        return at[length + 1] == '\0' ? nullptr : at + length + 1;
+        return nullptr;
 }
 
 /* Receives the settings from haven-checker. Returns false if none arrive, which means that the program was
@@ -89,20 +89,20 @@ struct sql_probe_settings sql_probe_init(void)
                                        .user = get_setting("user"),
                                        .password = get_setting("password"),
                                        .database = get_setting("database"),
-                                       .tls = get_setting("tls") != NULL,
+                                       .tls = get_setting("tls") != nullptr,
                                        .verify = get_setting("verify"),
                                        .ca = get_setting("ca"),
                                        .query = get_setting("query"),
                                        .expect = get_setting("expect")};
 
-        if (!heard || l.address == NULL || l.port == NULL || l.query == NULL) {
+        if (!heard || l.address == nullptr || l.port == nullptr || l.query == nullptr) {
                 fprintf(stderr, "%s is an internal helper of haven-checker; do not run it directly\n",
                         program_invocation_short_name);
                 exit(2);
         }
-        if (get_setting("password-file") != NULL)
+        if (get_setting("password-file") != nullptr)
                 l.password = read_password(get_setting("password-file"));
-        if (l.ca != NULL && access(l.ca, R_OK) == -1)
+        if (l.ca != nullptr && access(l.ca, R_OK) == -1)
                 sql_probe_exit(REASON_LOCAL_ERROR, "ca %s: %s", l.ca, strerror(errno));
         limit_memory();
         return l;
@@ -139,11 +139,11 @@ void sql_probe_exit(int reason, const char *format, ...)
 
 void sql_probe_evaluate_and_exit(const struct sql_probe_settings *settings, const char *value)
 {
-        if (settings->expect == NULL)
-                sql_probe_exit(REASON_OK, value == NULL || value[0] == '\0' ? "%.*s" : "'%.*s'",
-                               value == NULL ? 0 : probe_utf8_prefix_length(value, 100),
-                               value == NULL ? "" : value);
-        if (value == NULL)
+        if (settings->expect == nullptr)
+                sql_probe_exit(REASON_OK, value == nullptr || value[0] == '\0' ? "%.*s" : "'%.*s'",
+                               value == nullptr ? 0 : probe_utf8_prefix_length(value, 100),
+                               value == nullptr ? "" : value);
+        if (value == nullptr)
                 sql_probe_exit(SQL_PROBE_OTHER_RESULT, "the query returned no rows");
         sql_probe_exit(pattern_matches(settings->expect, value, strlen(value)) ? REASON_OK
                                                                                : SQL_PROBE_OTHER_RESULT,

@@ -81,13 +81,13 @@ static void add_default_env(char **settings, const char *name, const char *value
 {
         size_t n = strlen(name);
 
-        for (; *settings != NULL; settings++)
+        for (; *settings != nullptr; settings++)
                 if (strncmp(*settings, name, n) == 0)
                         return;
         if (asprintf(settings, "%s%s", name, value) == -1)
-                *settings = NULL;
+                *settings = nullptr;
         else
-                settings[1] = NULL;
+                settings[1] = nullptr;
 }
 
 /* Switches to the configured user. The lookup happens here in the child, so that a hanging name service
@@ -129,9 +129,9 @@ static int exec_command(const void *user)
         setsid();
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         for (int s = 1; s < NSIG; s++)
-                sigaction(s, &normal, NULL);
+                sigaction(s, &normal, nullptr);
         sigemptyset(&none);
-        sigprocmask(SIG_SETMASK, &none, NULL);
+        sigprocmask(SIG_SETMASK, &none, nullptr);
         if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur > NOFILE_SOFT_LIMIT) {
                 files.rlim_cur = NOFILE_SOFT_LIMIT;
                 setrlimit(RLIMIT_NOFILE, &files);
@@ -143,7 +143,7 @@ static int exec_command(const void *user)
                 send_status(fd[COMMAND_FD_STATUS], COMMAND_NOT_RUN, errno);
                 _exit(127);
         }
-        if (c->user[0] != NULL)
+        if (c->user[0] != nullptr)
                 switch_user(c, fd);
         execve(c->arguments[0], c->arguments, c->environment);
         send_status(fd[COMMAND_FD_STATUS], COMMAND_NOT_RUN, errno);
@@ -162,9 +162,9 @@ static struct running_command *find_command_by_pid(pid_t pid)
 
 static void reap_or_kill_orphan(pid_t pid)
 {
-        if (find_command_by_pid(pid) != NULL || waitpid(pid, NULL, WNOHANG) == pid)
+        if (find_command_by_pid(pid) != nullptr || waitpid(pid, nullptr, WNOHANG) == pid)
                 return;
-        if (find_command_by_pid(getsid(pid)) == NULL)
+        if (find_command_by_pid(getsid(pid)) == nullptr)
                 kill(pid, SIGKILL);
 }
 
@@ -177,7 +177,7 @@ static void reap_or_kill_orphans(uv_signal_t *handle, int signal)
 
         /* Some kernels cannot list children. Orphans that remain in a command's process group are still killed by
          * on_command_exited(). */
-        for (const pid_t *child = children; child != NULL && *child != 0; child++)
+        for (const pid_t *child = children; child != nullptr && *child != 0; child++)
                 reap_or_kill_orphan(*child);
 }
 
@@ -210,7 +210,7 @@ static void on_command_exited(void *user, int events)
         host_state.count--;
         free_running_command(r);
         close(socket);
-        reap_or_kill_orphans(NULL, 0);
+        reap_or_kill_orphans(nullptr, 0);
 }
 
 static void on_grace_expired(void *user)
@@ -239,14 +239,14 @@ static int monitor_child(pid_t pid, uint64_t key, int socket)
 {
         struct running_command *r = calloc(1, sizeof(*r));
 
-        if (r == NULL)
+        if (r == nullptr)
                 return -ENOMEM;
         r->pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
         if (r->pidfd != -1)
                 r->exit_watch = loop_watch_new(&host_state.loop, r->pidfd, UV_READABLE, on_command_exited, r);
         r->cancel_watch = loop_watch_new(&host_state.loop, socket, UV_READABLE, on_command_canceled, r);
         r->grace_timer = loop_timer_new(&host_state.loop, on_grace_expired, r);
-        if (r->exit_watch == NULL || r->cancel_watch == NULL || r->grace_timer == NULL) {
+        if (r->exit_watch == nullptr || r->cancel_watch == nullptr || r->grace_timer == nullptr) {
                 free_running_command(r);
                 return -EMFILE;
         }
@@ -260,7 +260,7 @@ static int monitor_child(pid_t pid, uint64_t key, int socket)
 
 static bool is_command_running(uint64_t key)
 {
-        for (struct running_command *r = host_state.runs; r != NULL; r = r->next)
+        for (struct running_command *r = host_state.runs; r != nullptr; r = r->next)
                 if (r->key == key)
                         return true;
         return false;
@@ -283,7 +283,7 @@ static void start_command(uint64_t key, struct command *c, const int fd[static C
                 return;
         if (pid > 0) {
                 kill(pid, SIGKILL);
-                waitpid(pid, NULL, 0);
+                waitpid(pid, nullptr, 0);
         }
         send_status(socket, COMMAND_NOT_RUN, error);
         close(socket);
@@ -297,12 +297,12 @@ static char *split_string_list(char *at, const char *end, size_t count, char **l
 {
         for (size_t i = 0; i < count; i++) {
                 char *stop = memchr(at, '\0', (size_t)(end - at));
-                if (stop == NULL)
-                        return NULL;
+                if (stop == nullptr)
+                        return nullptr;
                 list[i] = at;
                 at = stop + 1;
         }
-        list[count] = NULL;
+        list[count] = nullptr;
         return at;
 }
 
@@ -318,11 +318,11 @@ static bool handle_request(char *bytes, size_t n, const int fd[static COMMAND_FD
             request.env_count >= STRING_LIST_MAX || request.user_count != host_state.as_users)
                 return false;
         char *at = split_string_list(bytes + sizeof(request), bytes + n, request.user_count, c.user);
-        if (at != NULL)
+        if (at != nullptr)
                 at = split_string_list(at, bytes + n, request.argument_count, c.arguments);
-        if (at != NULL)
+        if (at != nullptr)
                 at = split_string_list(at, bytes + n, request.env_count, c.environment);
-        if (at == NULL)
+        if (at == nullptr)
                 return false;
         start_command(request.key, &c, fd);
         return true;
@@ -333,7 +333,7 @@ static bool handle_request(char *bytes, size_t n, const int fd[static COMMAND_FD
 static void close_received_fds(const struct cmsghdr *c)
 {
         int fd[COMMAND_FD_COUNT];
-        size_t n = c == NULL || c->cmsg_type != SCM_RIGHTS ? 0 : (c->cmsg_len - CMSG_LEN(0)) / sizeof(int);
+        size_t n = c == nullptr || c->cmsg_type != SCM_RIGHTS ? 0 : (c->cmsg_len - CMSG_LEN(0)) / sizeof(int);
 
         if (n > COMMAND_FD_COUNT)
                 n = COMMAND_FD_COUNT;
@@ -358,20 +358,20 @@ static bool receive_request(void)
                            .msg_control = &control,
                            .msg_controllen = sizeof(control)};
         ssize_t n = recvmsg(host_state.fd, &m, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
-        const struct cmsghdr *c = n > 0 ? CMSG_FIRSTHDR(&m) : NULL;
+        const struct cmsghdr *c = n > 0 ? CMSG_FIRSTHDR(&m) : nullptr;
         int fd[COMMAND_FD_COUNT];
 
         if (n == -1)
                 return false;
         if (n == 0) {
-                for (struct running_command *r = host_state.runs; r != NULL; r = r->next) {
+                for (struct running_command *r = host_state.runs; r != nullptr; r = r->next) {
                         kill(-r->pid, SIGKILL);
                         kill(r->pid, SIGKILL);
                 }
                 uv_stop(&host_state.loop);
                 return false;
         }
-        if (c == NULL || c->cmsg_len != CMSG_LEN(sizeof(fd)) || c->cmsg_type != SCM_RIGHTS) {
+        if (c == nullptr || c->cmsg_len != CMSG_LEN(sizeof(fd)) || c->cmsg_type != SCM_RIGHTS) {
                 close_received_fds(c);
                 /* Some descriptors did not arrive, because this process has reached its limit of open files.
                  * Drop the request. haven-checker notices, because the status socket is closed. */
@@ -429,5 +429,5 @@ static int run_command_host(int fd, const void *user)
 int command_host_start(bool as_users)
 {
         host_state.as_users = as_users;
-        return child_fork_with_socket(run_command_host, NULL, SOCK_SEQPACKET, NULL);
+        return child_fork_with_socket(run_command_host, nullptr, SOCK_SEQPACKET, nullptr);
 }

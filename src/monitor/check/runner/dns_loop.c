@@ -27,7 +27,7 @@ static void on_ready(uv_poll_t *poll, int status, int events)
         struct dns_loop *l = s->loop;
         bool failed = status < 0;
 
-        if (l->on_readable != NULL && !failed && (events & UV_READABLE) != 0)
+        if (l->on_readable != nullptr && !failed && (events & UV_READABLE) != 0)
                 l->on_readable(l->user, s->fd);
         ares_process_fd(l->channel, failed || (events & UV_READABLE) != 0 ? s->fd : ARES_SOCKET_BAD,
                         failed || (events & UV_WRITABLE) != 0 ? s->fd : ARES_SOCKET_BAD);
@@ -36,12 +36,12 @@ static void on_ready(uv_poll_t *poll, int status, int events)
 
 static struct dns_loop_socket **find_socket_slot(struct dns_loop *l, ares_socket_t fd)
 {
-        struct dns_loop_socket **free_place = NULL;
+        struct dns_loop_socket **free_place = nullptr;
 
         for (size_t i = 0; i < DNS_LOOP_SOCKETS_MAX; i++) {
-                if (l->socket[i] != NULL && l->socket[i]->fd == fd)
+                if (l->socket[i] != nullptr && l->socket[i]->fd == fd)
                         return &l->socket[i];
-                if (l->socket[i] == NULL)
+                if (l->socket[i] == nullptr)
                         free_place = &l->socket[i];
         }
         return free_place;
@@ -51,11 +51,11 @@ static struct dns_loop_socket *new_polled_socket(struct dns_loop *l, ares_socket
 {
         struct dns_loop_socket *s = calloc(1, sizeof(*s));
 
-        if (s == NULL)
-                return NULL;
+        if (s == nullptr)
+                return nullptr;
         if (uv_poll_init(l->timer.loop, &s->poll, fd) != 0) {
                 free(s);
-                return NULL;
+                return nullptr;
         }
         s->loop = l;
         s->fd = fd;
@@ -66,22 +66,22 @@ static struct dns_loop_socket *new_polled_socket(struct dns_loop *l, ares_socket
 static void on_socket_state(void *user, ares_socket_t fd, int readable, int writable)
 {
         struct dns_loop *l = user;
-        struct dns_loop_socket **place = find_socket_slot(l, fd), *s = place == NULL ? NULL : *place;
+        struct dns_loop_socket **place = find_socket_slot(l, fd), *s = place == nullptr ? nullptr : *place;
 
         if (!readable && !writable) {
-                if (s == NULL)
+                if (s == nullptr)
                         return;
                 uv_close((uv_handle_t *)&s->poll, loop_free_handle_data);
-                *place = NULL;
+                *place = nullptr;
                 return;
         }
-        if (place == NULL)
+        if (place == nullptr)
                 /* All DNS_LOOP_SOCKETS_MAX slots are in use. c-ares never needs that many; if it did, the
                  * query would time out. */
                 return;
-        if (s == NULL)
+        if (s == nullptr)
                 s = *place = new_polled_socket(l, fd);
-        if (s != NULL)
+        if (s != nullptr)
                 uv_poll_start(&s->poll, (readable ? UV_READABLE : 0) | (writable ? UV_WRITABLE : 0),
                               on_ready);
 }
@@ -105,9 +105,9 @@ int dns_loop_open(struct dns_loop *l, uv_loop_t *loop, struct ares_options *opti
 
 void dns_loop_arm_timer(struct dns_loop *l)
 {
-        struct timeval left, *at = ares_timeout(l->channel, NULL, &left);
+        struct timeval left, *at = ares_timeout(l->channel, nullptr, &left);
 
-        if (at != NULL)
+        if (at != nullptr)
                 uv_timer_start(&l->timer, on_timer,
                                (uint64_t)at->tv_sec * 1000 + (uint64_t)at->tv_usec / 1000 + 1, 0);
 }
@@ -119,7 +119,7 @@ void dns_loop_wake(struct dns_loop *l, span delay)
 
 void dns_loop_close(struct dns_loop *l, uv_close_cb on_closed, void *owner)
 {
-        if (l->channel != NULL)
+        if (l->channel != nullptr)
                 ares_destroy(l->channel); /* Closes the sockets through on_socket_state(). */
         l->timer.data = owner;
         uv_close((uv_handle_t *)&l->timer, on_closed);

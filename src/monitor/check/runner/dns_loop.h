@@ -27,7 +27,7 @@ struct dns_loop {
 /* Opens a c-ares channel. `options` and `mask` are as for ares_init_options(3), except that this function
  * sets `sock_state_cb`. Returns 0 or a negative errno. dns_loop_close() must be called in either case. */
 [[nodiscard]] int dns_loop_open(struct dns_loop *l, uv_loop_t *loop, struct ares_options *options, int mask,
-                  dns_loop_processed_fn *on_turn, void *user);
+                                dns_loop_processed_fn *on_turn, void *user);
 /* Sets the timer for the next timeout of c-ares. Call this after starting queries, and from the
  * `on_processed` callback unless that closes the channel. */
 void dns_loop_arm_timer(struct dns_loop *l);

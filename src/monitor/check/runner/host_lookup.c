@@ -61,11 +61,11 @@ static void on_answer(void *user, int status, int timeouts, struct ares_addrinfo
 
         if (!l->closing && status == ARES_SUCCESS)
                 for (const struct ares_addrinfo_node *n = answer->nodes;
-                     n != NULL && l->count < LOOKUP_ADDRESSES_MAX; n = n->ai_next)
+                     n != nullptr && l->count < LOOKUP_ADDRESSES_MAX; n = n->ai_next)
                         ip_from_sockaddr(n->ai_addr, &l->ip[l->count++]);
         if (!l->closing && l->count == 0)
                 set_lookup_failure(status, &l->failure);
-        if (answer != NULL)
+        if (answer != nullptr)
                 ares_freeaddrinfo(answer);
         l->done = true;
 }
@@ -93,7 +93,7 @@ static int start_lookup(uv_loop_t *loop, const char *host, sa_family_t family, s
         struct host_lookup *l = calloc(1, sizeof(*l));
         int r;
 
-        if (l == NULL)
+        if (l == nullptr)
                 return -ENOMEM;
         l->on_done = on_done;
         l->user = user;
@@ -104,7 +104,7 @@ static int start_lookup(uv_loop_t *loop, const char *host, sa_family_t family, s
                 close_lookup(l);
                 return r;
         }
-        ares_getaddrinfo(l->ares.channel, host, NULL, &hints, on_answer, l);
+        ares_getaddrinfo(l->ares.channel, host, nullptr, &hints, on_answer, l);
         /* The lookup has finished at once, for example from /etc/hosts. `on_done` must not be called from
          * this function, so report the result from the event loop. */
         if (l->done)

@@ -28,7 +28,7 @@ static void on_events(uv_poll_t *poll, int status, int events)
         for (p->current = 0; p->current < p->count; p->current++) {
                 struct polled_socket *polled = p->event[p->current].data.ptr;
 
-                if (polled != NULL)
+                if (polled != nullptr)
                         polled->on_ready(polled, p->event[p->current].events);
         }
         p->count = 0;
@@ -39,7 +39,7 @@ int poller_new(uv_loop_t *loop, struct poller **ret_poller)
         struct poller *p = calloc(1, sizeof(*p));
         int r;
 
-        if (p == NULL)
+        if (p == nullptr)
                 return -ENOMEM;
         p->epoll = epoll_create1(EPOLL_CLOEXEC);
         r = p->epoll == -1 ? -errno : uv_poll_init(loop, &p->poll, p->epoll);
@@ -56,7 +56,7 @@ int poller_new(uv_loop_t *loop, struct poller **ret_poller)
 
 void poller_free(struct poller *p)
 {
-        if (p == NULL)
+        if (p == nullptr)
                 return;
         uv_close((uv_handle_t *)&p->poll, loop_free_handle_data);
         close(p->epoll);
@@ -85,5 +85,5 @@ void poller_close_socket(struct poller *p, struct polled_socket *polled)
         close(polled->fd);
         for (int i = p->current + 1; i < p->count; i++)
                 if (p->event[i].data.ptr == polled)
-                        p->event[i].data.ptr = NULL;
+                        p->event[i].data.ptr = nullptr;
 }

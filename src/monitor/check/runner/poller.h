@@ -32,7 +32,8 @@ void poller_free(struct poller *p);
 
 /* Takes ownership of `fd`, and calls `on_ready` from the event loop when it is ready. Returns 0 or a negative
  * errno. On error, the caller still owns `fd`. */
-[[nodiscard]] int poller_add(struct poller *p, struct polled_socket *polled, int fd, poller_ready_fn *on_ready);
+[[nodiscard]] int poller_add(struct poller *p, struct polled_socket *polled, int fd,
+                             poller_ready_fn *on_ready);
 /* Requests another call of `on_ready` if the socket is still ready. Polling is edge-triggered, so a callback
  * that leaves data unread must call this. */
 void poller_rearm(struct poller *p, struct polled_socket *polled);

@@ -64,7 +64,7 @@ static bool try_send_report(struct scheduled_check *sc)
                                    .outcome = sc->outcome,
                                    .probed_at = sc->probed_at};
 
-        if (sc->outcome.message != NULL)
+        if (sc->outcome.message != nullptr)
                 text_copy(p.message, sizeof(p.message), sc->outcome.message);
         if (!runner_send_packet(sc->runner, &p))
                 return false;
@@ -154,7 +154,7 @@ static void runner_send_pending_reports(struct runner *r)
 {
         struct scheduled_check *sc;
 
-        for (uint32_t id = r->first_pending_id; (sc = check_map_next(&r->checks, &id)) != NULL; id++)
+        for (uint32_t id = r->first_pending_id; (sc = check_map_next(&r->checks, &id)) != nullptr; id++)
                 if (sc->report_pending && !try_send_report(sc)) {
                         r->first_pending_id = id;
                         return;
@@ -193,7 +193,7 @@ static void on_timer(uv_timer_t *timer)
         r->now = INSTANT_NEVER;
         r->timer_ms = UINT64_MAX;
         for (struct timer_entry *entry;
-             (entry = timer_heap_peek(&r->timers, &by_ms)) != NULL && entry->earliest_ms <= now;) {
+             (entry = timer_heap_peek(&r->timers, &by_ms)) != nullptr && entry->earliest_ms <= now;) {
                 r->more_due = ++probe_count > PROBES_PER_ITERATION;
                 if (r->more_due)
                         break;
@@ -207,7 +207,7 @@ static void on_prepare(uv_prepare_t *prepare)
 {
         struct runner *r = prepare->data;
         uint64_t now = uv_now(r->loop), at = UINT64_MAX;
-        bool any = timer_heap_peek(&r->timers, &at) != NULL;
+        bool any = timer_heap_peek(&r->timers, &at) != nullptr;
 
         if (any && r->more_due)
                 at = now;
@@ -248,7 +248,7 @@ static bool handle_start_packet(struct runner *r, const struct checker_packet *p
 {
         struct scheduled_check *old = check_map_remove(&r->checks, p->id), *l = calloc(1, sizeof(*l));
 
-        if (l == NULL || check_map_put(&r->checks, p->id, l) != 0)
+        if (l == nullptr || check_map_put(&r->checks, p->id, l) != 0)
                 abort_out_of_memory(p->id);
         l->runner = r;
         l->id = p->id;
@@ -258,7 +258,7 @@ static bool handle_start_packet(struct runner *r, const struct checker_packet *p
         l->outcome.failures = p->outcome.failures;
         l->outcome.condition = p->outcome.condition;
         l->outcome.reason = REASON_PENDING; /* Makes the first result count as a change. */
-        l->phase = old == NULL ? runner_probe_offset_in_interval(r->started++) : old->phase;
+        l->phase = old == nullptr ? runner_probe_offset_in_interval(r->started++) : old->phase;
         runner_free_check(old);
         if (config_check_decode(p->check, p->check_size, &l->check) != 0 ||
             checker_needs_user_switch(&l->check) != r->context.as_users)
@@ -322,7 +322,7 @@ static int runner_new(const struct probe_context *context, int fd, struct runner
         struct runner *r = calloc(1, sizeof(*r));
         int e;
 
-        if (r == NULL)
+        if (r == nullptr)
                 return -ENOMEM;
         r->loop = loop;
         r->context = *context;
@@ -362,12 +362,12 @@ static void runner_free(struct runner *r)
 {
         struct scheduled_check *sc;
 
-        for (uint32_t id = 0; (sc = check_map_next(&r->checks, &id)) != NULL;)
+        for (uint32_t id = 0; (sc = check_map_next(&r->checks, &id)) != nullptr;)
                 runner_free_check(check_map_remove(&r->checks, id));
         check_map_free(&r->checks);
         timer_heap_free(&r->timers);
         for (size_t i = 0; i < r->backend_count; i++)
-                if (r->backend[i].ops->close != NULL)
+                if (r->backend[i].ops->close != nullptr)
                         r->backend[i].ops->close(r->backend[i].shared);
         pattern_clear_cache();
         uv_close((uv_handle_t *)&r->poll, on_closed);
@@ -389,7 +389,7 @@ static int get_program_directory(char *path, size_t size)
                 return -errno;
         path[n] = '\0';
         slash = strrchr(path, '/');
-        if (slash == NULL)
+        if (slash == nullptr)
                 return -EINVAL;
         *slash = '\0';
         return 0;

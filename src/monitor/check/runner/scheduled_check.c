@@ -106,12 +106,12 @@ static void choose_next_probe_time(struct scheduled_check *sc)
 
 static void set_outcome_message(struct scheduled_check *sc, const char *message)
 {
-        const char *before = sc->outcome.message == NULL ? "" : sc->outcome.message;
+        const char *before = sc->outcome.message == nullptr ? "" : sc->outcome.message;
 
         if (strcmp(before, message) == 0)
                 return;
         free((char *)sc->outcome.message);
-        sc->outcome.message = message[0] == '\0' ? NULL : strdup(message);
+        sc->outcome.message = message[0] == '\0' ? nullptr : strdup(message);
         sc->message_changed = true;
 }
 
@@ -149,9 +149,9 @@ static void schedule_extra_probe(struct scheduled_check *sc, uint64_t delay_ms)
 /* Aborts the probe, if there is one, and discards its result. */
 static void drop_probe(struct scheduled_check *sc, struct probe **probe)
 {
-        if (*probe != NULL)
+        if (*probe != nullptr)
                 sc->backend->ops->abort(*probe, &(struct probe_result){0});
-        *probe = NULL;
+        *probe = nullptr;
 }
 
 /* Returns how many results a probe counts for. A patient probe also counts for those that were skipped during
@@ -198,10 +198,10 @@ static void handle_probe_result(struct scheduled_check *sc, const struct probe_r
         span took = span_between(sc->started_at, runner_now(sc->runner));
         enum check_condition before = sc->outcome.condition;
 
-        sc->probe = NULL;
+        sc->probe = nullptr;
         drop_probe(sc, &sc->second_probe);
         free(sc->addresses);
-        sc->addresses = NULL;
+        sc->addresses = nullptr;
         if (should_retry_after_stall(sc, finding, sc->check.patient ? took : SPAN_ZERO)) {
                 schedule_extra_probe(sc, STALL_RETRY_DELAY_MS);
                 return;
@@ -241,7 +241,7 @@ static void handle_probe_error(struct scheduled_check *sc, int error)
 {
         struct probe_result result = {.reason = reason_from_errno(-error, false), .detail = -error};
 
-        if (sc->check.socket != NULL)
+        if (sc->check.socket != nullptr)
                 probe_set_unix_error(&result, -error);
         handle_probe_result(sc, &result);
 }
@@ -259,7 +259,7 @@ static int attach_backend(struct scheduled_check *sc, const struct probe_ops *op
                         sc->backend = &r->backend[i];
                         return 0;
                 }
-        if (ops->open != NULL)
+        if (ops->open != nullptr)
                 e = ops->open(&r->context, &backend.shared);
         if (e != 0)
                 return e;
@@ -274,7 +274,7 @@ static int ensure_probe_backend_loaded(struct scheduled_check *sc)
         const struct probe_ops *ops;
         int e;
 
-        if (sc->backend != NULL)
+        if (sc->backend != nullptr)
                 return 0;
         e = probe_find_ops(&sc->check, sc->runner->context.directory, &ops);
         return e != 0 ? e : attach_backend(sc, ops);
@@ -317,7 +317,7 @@ static int probe_next_address(struct scheduled_check *sc)
                  most = to_nonzero_ms(sc->check.timeout);
 
         sc->check.ip = a->ip[a->next++];
-        if (now < end && a->next < a->count && sc->backend->ops->is_connecting != NULL)
+        if (now < end && a->next < a->count && sc->backend->ops->is_connecting != nullptr)
                 end = now + (end - now < most ? end - now : most) / (a->count - a->next + 1);
         set_probe_deadline(sc, end);
         return start_backend_probe(sc);
@@ -329,7 +329,7 @@ static bool retry_with_next_address(struct scheduled_check *sc, const struct pro
 {
         struct probe_result failure = *result;
 
-        while (sc->addresses != NULL && sc->addresses->next < sc->addresses->count) {
+        while (sc->addresses != nullptr && sc->addresses->next < sc->addresses->count) {
                 int r;
 
                 if (failure.reason != REASON_REFUSED && failure.reason != REASON_UNREACHABLE &&
@@ -349,7 +349,7 @@ static void on_probe_done(void *user, const struct probe_result *result)
         struct scheduled_check *sc = user;
         int e;
 
-        sc->probe = NULL;
+        sc->probe = nullptr;
         if (!result->needs_plugin) {
                 if (!retry_with_next_address(sc, result))
                         handle_probe_result(sc, result);
@@ -367,9 +367,9 @@ static void abort_timed_out_probe(struct scheduled_check *sc)
 {
         struct probe_result result = {.reason = REASON_LOOKUP_TIMEOUT};
 
-        if (sc->lookup != NULL) {
+        if (sc->lookup != nullptr) {
                 sc->runner->resolver->cancel(sc->lookup);
-                sc->lookup = NULL;
+                sc->lookup = nullptr;
         } else {
                 result.reason = REASON_RESPONSE_TIMEOUT;
                 sc->backend->ops->abort(sc->probe, &result);
@@ -385,7 +385,7 @@ static void handle_probe_deadline(struct scheduled_check *sc)
 {
         if (uv_now(sc->runner->loop) >= sc->timeout_ms) {
                 abort_timed_out_probe(sc);
-        } else if (sc->backend->ops->is_connecting != NULL && sc->backend->ops->is_connecting(sc->probe)) {
+        } else if (sc->backend->ops->is_connecting != nullptr && sc->backend->ops->is_connecting(sc->probe)) {
                 drop_probe(sc, &sc->probe);
                 on_probe_done(sc, &(struct probe_result){.reason = REASON_CONNECT_TIMEOUT});
         } else {
@@ -400,15 +400,15 @@ static void on_host_resolved(void *user, const struct ip *ip, size_t count,
         struct scheduled_check *sc = user;
         int e;
 
-        sc->lookup = NULL;
+        sc->lookup = nullptr;
         if (count == 0) {
                 handle_probe_result(sc, failure);
                 return;
         }
         sc->check.ip = ip[0];
         /* If the allocation fails, the probe continues with the first address only. */
-        sc->addresses = count == 1 ? NULL : calloc(1, sizeof(*sc->addresses));
-        if (sc->addresses == NULL) {
+        sc->addresses = count == 1 ? nullptr : calloc(1, sizeof(*sc->addresses));
+        if (sc->addresses == nullptr) {
                 e = start_backend_probe(sc);
         } else {
                 sc->addresses->count = count;
@@ -424,12 +424,12 @@ static int start_host_lookup(struct scheduled_check *sc)
 {
         struct runner *r = sc->runner;
 
-        if (r->resolver == NULL) {
+        if (r->resolver == nullptr) {
                 int e = lookup_load_resolver(r->context.directory, &r->resolver);
                 if (e != 0)
                         return e;
         }
-        assert(r->resolver != NULL);
+        assert(r->resolver != nullptr);
         return r->resolver->start(r->loop, sc->check.host, sc->check.source.family,
                                   config_check_time_limit(&sc->check), on_host_resolved, sc, &sc->lookup);
 }
@@ -448,7 +448,7 @@ static void start_probe(struct scheduled_check *sc)
         sc->tried_twice = false;
         set_probe_deadline(sc, sc->timeout_ms);
         if (e == 0)
-                e = sc->check.host != NULL ? start_host_lookup(sc) : start_backend_probe(sc);
+                e = sc->check.host != nullptr ? start_host_lookup(sc) : start_backend_probe(sc);
         if (e != 0)
                 handle_probe_error(sc, e);
 }
@@ -457,7 +457,8 @@ void runner_restore_trap(struct scheduled_check *sc, const struct checker_packet
 {
         struct probe_result past = {.trap_at = p->outcome.trap_at, .detail = p->outcome.detail};
 
-        if (past.trap_at.us == 0 || ensure_probe_backend_loaded(sc) != 0 || sc->backend->ops->restore == NULL)
+        if (past.trap_at.us == 0 || ensure_probe_backend_loaded(sc) != 0 ||
+            sc->backend->ops->restore == nullptr)
                 return;
         text_copy(past.message, sizeof(past.message), p->message);
         sc->backend->ops->restore(sc->backend->shared, &sc->check, &past);
@@ -467,7 +468,7 @@ static void on_second_probe_done(void *user, const struct probe_result *result)
 {
         struct scheduled_check *sc = user;
 
-        sc->second_probe = NULL;
+        sc->second_probe = nullptr;
         if (result->needs_plugin || reason_to_probe_status(result->reason) != PROBE_SUCCEEDED)
                 return;
         drop_probe(sc, &sc->probe);
@@ -487,12 +488,12 @@ static void watch_patient_probe(struct scheduled_check *sc)
 
         if (sc->outcome.condition == CONDITION_NORMAL && waited >= timeout && waited >= stall / 2) {
                 sc->outcome.condition = CONDITION_OVERDUE;
-                sc->tried_twice = sc->probe != NULL && !ops->runs_alone &&
+                sc->tried_twice = sc->probe != nullptr && !ops->runs_alone &&
                                   ops->start(sc->backend->shared, &r->context, &sc->check,
                                              on_second_probe_done, sc, &sc->second_probe) == 0;
         } else if (sc->outcome.condition == CONDITION_OVERDUE && waited >= stall) {
-                bool unreached =
-                        sc->probe != NULL && ops->is_connecting != NULL && ops->is_connecting(sc->probe);
+                bool unreached = sc->probe != nullptr && ops->is_connecting != nullptr &&
+                                 ops->is_connecting(sc->probe);
                 sc->outcome.condition = unreached ? CONDITION_UNREACHED : CONDITION_STALLED;
         } else {
                 return;
@@ -503,7 +504,7 @@ static void watch_patient_probe(struct scheduled_check *sc)
 
 void runner_handle_check_timer(struct scheduled_check *sc)
 {
-        if (sc->probe == NULL && sc->lookup == NULL) {
+        if (sc->probe == nullptr && sc->lookup == nullptr) {
                 start_probe(sc);
         } else if (uv_now(sc->runner->loop) < sc->deadline_ms) {
                 if (sc->may_stall)
@@ -516,13 +517,13 @@ void runner_handle_check_timer(struct scheduled_check *sc)
 
 void runner_free_check(struct scheduled_check *sc)
 {
-        if (sc == NULL)
+        if (sc == nullptr)
                 return;
-        if (sc->lookup != NULL)
+        if (sc->lookup != nullptr)
                 sc->runner->resolver->cancel(sc->lookup);
         drop_probe(sc, &sc->probe);
         drop_probe(sc, &sc->second_probe);
-        if (sc->backend != NULL && sc->backend->ops->remove_check != NULL)
+        if (sc->backend != nullptr && sc->backend->ops->remove_check != nullptr)
                 sc->backend->ops->remove_check(sc->backend->shared, &sc->check);
         timer_heap_remove(&sc->runner->timers, &sc->timer);
         config_check_destroy(&sc->check);

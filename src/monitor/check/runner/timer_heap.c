@@ -78,7 +78,7 @@ void timer_heap_remove(struct timer_heap *h, struct timer_entry *entry)
 struct timer_entry *timer_heap_peek(const struct timer_heap *h, uint64_t *ret_by_ms)
 {
         if (h->count == 0)
-                return NULL;
+                return nullptr;
         *ret_by_ms = h->slot[1].deadline_ms;
         return h->slot[1].entry;
 }

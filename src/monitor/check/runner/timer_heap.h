@@ -18,7 +18,7 @@ struct timer_heap {
         struct timer_heap_slot {
                 uint64_t deadline_ms; /* Stored here to avoid a cache miss for each comparison. */
                 struct timer_entry *entry;
-        } * slot; /* Indexed from 1. */
+        } *slot; /* Indexed from 1. */
         size_t count, capacity;
 };
 

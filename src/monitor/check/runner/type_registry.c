@@ -35,8 +35,8 @@ int probe_find_plugin_ops(const struct config_check *check, const char *object_d
         snprintf(path, sizeof(path), "%s/haven-check-%s.so", object_dir, probe_implementations[kind].plugin);
         snprintf(symbol, sizeof(symbol), "probe_%s", config_check_type_name(kind));
         object = dlopen(path, RTLD_NOW | RTLD_LOCAL); /* Returns the same handle if already loaded. */
-        *ret_ops = object == NULL ? NULL : dlsym(object, symbol);
-        if (*ret_ops != NULL)
+        *ret_ops = object == nullptr ? nullptr : dlsym(object, symbol);
+        if (*ret_ops != nullptr)
                 return 0;
         if (!complained[kind])
                 log_error(
@@ -50,7 +50,7 @@ int probe_find_ops(const struct config_check *check, const char *object_dir, con
 {
         const struct probe_ops *builtin = probe_implementations[check->type].builtin;
 
-        if (builtin == &probe_none || (builtin->supports != NULL && !builtin->supports(check)))
+        if (builtin == &probe_none || (builtin->supports != nullptr && !builtin->supports(check)))
                 return probe_find_plugin_ops(check, object_dir, ret_ops);
         *ret_ops = builtin;
         return 0;
@@ -62,8 +62,8 @@ int lookup_load_resolver(const char *object_dir, const struct lookup_ops **ret_o
         void *object;
 
         object = dlopen(PATH_FORMAT("%s/haven-check-dns.so", object_dir), RTLD_NOW | RTLD_LOCAL);
-        *ret_ops = object == NULL ? NULL : dlsym(object, "lookup_names");
-        if (*ret_ops != NULL)
+        *ret_ops = object == nullptr ? nullptr : dlsym(object, "lookup_names");
+        if (*ret_ops != nullptr)
                 return 0;
         if (!complained)
                 log_error(

@@ -65,7 +65,7 @@ static bool records_equal(const char *a, const char *b)
 
 static bool is_expected_record(const struct check_dns *check, const char *record)
 {
-        for (char **e = check->expect; *e != NULL; e++)
+        for (char **e = check->expect; *e != nullptr; e++)
                 if (records_equal(*e, record))
                         return true;
         return false;
@@ -87,7 +87,7 @@ static void evaluate_response(const struct check_dns *check, const uint8_t *byte
         }
         result->reason = REASON_OK;
         probe_set_message(result, "%s%s", answer.text[0], answer.count > 1 ? " and others" : "");
-        for (size_t i = 0; check->expect != NULL && i < answer.count; i++) {
+        for (size_t i = 0; check->expect != nullptr && i < answer.count; i++) {
                 bool expected = is_expected_record(check, answer.text[i]);
                 result->reason = expected ? REASON_OK : REASON_MISMATCH;
                 /* Stop at the first record that decides the result. If the check allows other records besides
@@ -175,7 +175,7 @@ static void on_readable(void *user, ares_socket_t fd)
  * c-ares. */
 static void on_record(void *user, ares_status_t status, size_t timeouts, const ares_dns_record_t *record)
 {
-        unsigned char *bytes = NULL;
+        unsigned char *bytes = nullptr;
         size_t size = 0;
 
         if (status == ARES_SUCCESS)
@@ -188,7 +188,7 @@ static void on_record(void *user, ares_status_t status, size_t timeouts, const a
 static void send_query(struct probe *p, const char *name, int type)
 {
         ares_query_dnsrec(p->ares.channel, name, ARES_CLASS_IN, (ares_dns_rec_type_t)type, on_record, p,
-                          NULL);
+                          nullptr);
 }
 
 /* Makes the checked server the only name server that c-ares queries, and returns a c-ares status. c-ares
@@ -291,7 +291,7 @@ static int start_probe(void *shared, const struct probe_context *context, const 
         struct probe *p = calloc(1, sizeof(*p));
         int r;
 
-        if (p == NULL)
+        if (p == nullptr)
                 return -ENOMEM;
         p->check = check;
         p->on_done = on_done;
@@ -309,7 +309,7 @@ static int start_probe(void *shared, const struct probe_context *context, const 
 
 static int init_dns_library(const struct probe_context *context, void **ret_shared)
 {
-        *ret_shared = NULL;
+        *ret_shared = nullptr;
         return dns_loop_status_to_errno(ares_library_init(ARES_LIB_INIT_ALL));
 }
 

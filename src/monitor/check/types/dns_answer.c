@@ -27,7 +27,7 @@ static bool read_name(const ns_msg *m, struct reader *r, char name[static NS_MAX
 {
         int n = ns_name_uncompress(ns_msg_base(*m), ns_msg_end(*m), r->at, name, NS_MAXDNAME);
 
-        if (n == -1 || reader_get_bytes(r, (size_t)n) == NULL)
+        if (n == -1 || reader_get_bytes(r, (size_t)n) == nullptr)
                 return false;
         name[strcspn(name, "\n")] = '\0';
         return true;
@@ -37,7 +37,7 @@ static bool read_address(struct reader *r, int family, char *text)
 {
         const uint8_t *bytes = reader_get_bytes(r, family == AF_INET ? 4 : 16);
 
-        return bytes != NULL && inet_ntop(family, bytes, text, DNS_RECORD_TEXT_SIZE) != NULL;
+        return bytes != nullptr && inet_ntop(family, bytes, text, DNS_RECORD_TEXT_SIZE) != nullptr;
 }
 
 /* Reads the first string of a TXT record. */
@@ -46,7 +46,7 @@ static bool read_txt(struct reader *r, char *text)
         size_t n = reader_get_u8(r);
         const uint8_t *bytes = reader_get_bytes(r, n);
 
-        if (bytes == NULL)
+        if (bytes == nullptr)
                 return false;
         snprintf(text, DNS_RECORD_TEXT_SIZE, "%.*s", (int)n, (const char *)bytes);
         return true;

@@ -102,15 +102,15 @@ static int allocate_slot(struct icmp_shared *icmp, struct probe *p)
                 struct probe **slot = reallocarray(icmp->slot, count, sizeof(struct probe *));
                 uint32_t *list;
 
-                if (slot == NULL)
+                if (slot == nullptr)
                         return -ENOMEM;
                 icmp->slot = slot;
                 list = reallocarray(icmp->free_slot, count, sizeof(*list));
-                if (list == NULL)
+                if (list == nullptr)
                         return -ENOMEM;
                 icmp->free_slot = list;
                 while (icmp->slot_count < count) {
-                        icmp->slot[icmp->slot_count] = NULL;
+                        icmp->slot[icmp->slot_count] = nullptr;
                         icmp->free_slot[icmp->free_count++] = icmp->slot_count++;
                 }
         }
@@ -148,7 +148,7 @@ static void probe_free(struct probe *p)
         if (p->queued)
                 remove_from_send_queue(p);
         loop_timer_free(p->send_timer);
-        p->icmp->slot[p->slot] = NULL;
+        p->icmp->slot[p->slot] = nullptr;
         p->icmp->free_slot[p->icmp->free_count++] = p->slot;
         free(p);
 }
@@ -194,7 +194,7 @@ static void add_to_send_queue(struct probe *p)
 {
         struct echo_socket *endpoint = socket_for_family(p->icmp, p->check->ip.family);
 
-        p->next = NULL;
+        p->next = nullptr;
         p->queued = true;
         *endpoint->last = p;
         endpoint->last = &p->next;
@@ -267,10 +267,10 @@ static void mark_first_queued_probe_sent(struct echo_socket *endpoint, instant n
 {
         struct probe *p = endpoint->first;
 
-        assert(p != NULL);
+        assert(p != nullptr);
         remove_from_send_queue(p);
         p->sent_at[p->sent++] = now;
-        if (p->sent == p->check->icmp.packets && p->send_timer != NULL)
+        if (p->sent == p->check->icmp.packets && p->send_timer != nullptr)
                 loop_timer_cancel(p->send_timer);
 }
 
@@ -278,7 +278,7 @@ static void fail_first_queued_probe(struct echo_socket *endpoint, int error)
 {
         struct probe_result e = {.reason = reason_from_errno(error, false), .detail = error};
 
-        assert(endpoint->first != NULL);
+        assert(endpoint->first != nullptr);
         finish_probe(endpoint->first, &e);
 }
 
@@ -289,7 +289,7 @@ static bool send_batch(struct echo_socket *endpoint)
         instant now = instant_now();
         int count = 0, sent;
 
-        for (struct probe *p = endpoint->first; p != NULL && count < BATCH_SIZE; p = p->next)
+        for (struct probe *p = endpoint->first; p != nullptr && count < BATCH_SIZE; p = p->next)
                 build_echo_request(&o, count++, p);
         sent = sendmmsg(endpoint->fd, o.header, (unsigned)count, MSG_DONTWAIT | MSG_NOSIGNAL);
         if (sent == -1 && (errno == EAGAIN || errno == ENOBUFS))
@@ -309,7 +309,7 @@ static void on_socket(uv_poll_t *poll, int status, int events);
 
 static void flush_send_queue(struct echo_socket *endpoint)
 {
-        while (endpoint->first != NULL && !endpoint->full)
+        while (endpoint->first != nullptr && !endpoint->full)
                 if (!send_batch(endpoint)) {
                         endpoint->full = true;
                         uv_poll_start(&endpoint->poll, UV_READABLE | UV_WRITABLE, on_socket);
@@ -330,10 +330,10 @@ static void on_flush(uv_prepare_t *prepare)
 static void handle_echo_reply(struct icmp_shared *icmp, const struct echo_message *echo,
                               const struct ip *from, instant now)
 {
-        struct probe *p = echo->slot < icmp->slot_count ? icmp->slot[echo->slot] : NULL;
+        struct probe *p = echo->slot < icmp->slot_count ? icmp->slot[echo->slot] : nullptr;
         struct probe_result e = {0};
 
-        if (p == NULL || p->secret != echo->secret || echo->number >= (uint32_t)p->sent ||
+        if (p == nullptr || p->secret != echo->secret || echo->number >= (uint32_t)p->sent ||
             !ip_equal(from, &p->check->ip) || (p->received_mask >> echo->number & 1) != 0)
                 return;
         p->received_mask |= 1U << echo->number;
@@ -364,7 +364,7 @@ static bool receive_batch(struct echo_socket *endpoint)
                                                     .msg_name = &from[i],
                                                     .msg_namelen = sizeof(from[i])};
         }
-        count = recvmmsg(endpoint->fd, header, BATCH_SIZE, MSG_DONTWAIT, NULL);
+        count = recvmmsg(endpoint->fd, header, BATCH_SIZE, MSG_DONTWAIT, nullptr);
         if (count == -1)
                 /* EAGAIN means that nothing is left. Any other errno is an ICMP error that was pending on the
                  * socket. The call has cleared that error, and replies may still be waiting. */
@@ -405,7 +405,7 @@ static int start_probe(void *shared, const struct probe_context *context, const 
         if (r < 0)
                 return r;
         p = calloc(1, sizeof(*p));
-        if (p == NULL)
+        if (p == nullptr)
                 return -ENOMEM;
         p->icmp = icmp;
         p->check = check;
@@ -424,7 +424,7 @@ static int start_probe(void *shared, const struct probe_context *context, const 
                 int64_t interval_ms = span_to_ms(check->timeout) / (2 * check->icmp.packets) + 1;
 
                 p->send_timer = loop_timer_new(context->loop, on_send_timer, p);
-                if (p->send_timer == NULL) {
+                if (p->send_timer == nullptr) {
                         probe_free(p);
                         return -ENOMEM;
                 }
@@ -476,7 +476,7 @@ static int open_icmp(const struct probe_context *context, void **ret_shared)
 {
         struct icmp_shared *icmp = calloc(1, sizeof(*icmp));
 
-        if (icmp == NULL)
+        if (icmp == nullptr)
                 return -ENOMEM;
         if (getrandom(&icmp->id, sizeof(icmp->id), GRND_NONBLOCK) != sizeof(icmp->id)) {
                 free(icmp);

@@ -54,7 +54,7 @@ struct probe {
  * session of the control connection, or vsftpd refuses it. */
 static bool uses_tls_data_connection(const struct config_check *c)
 {
-        return c->type == CHECK_FTP && c->login.path != NULL && c->login.tls != LOGIN_TLS_NONE;
+        return c->type == CHECK_FTP && c->login.path != nullptr && c->login.tls != LOGIN_TLS_NONE;
 }
 
 static void on_poll_timer(void *user)
@@ -78,7 +78,7 @@ static int start_poll_timer(struct probe *p, uv_loop_t *loop)
         if (!needs_periodic_polling(p->check))
                 return 0;
         p->poll_timer = loop_timer_new(loop, on_poll_timer, p);
-        if (p->poll_timer == NULL)
+        if (p->poll_timer == nullptr)
                 return -ENOMEM;
         loop_timer_start(p->poll_timer, span_ms(POLL_INTERVAL_MS), span_ms(POLL_INTERVAL_MS));
         return 0;
@@ -104,7 +104,7 @@ static void evaluate_ftp_file(const struct probe *p, struct probe_result *result
         *result = (struct probe_result){.reason = REASON_OK};
         probe_set_message(result, p->file_bytes == FTP_FILE_SIZE_MAX ? "at least %zu bytes" : "%zu bytes",
                           p->file_bytes);
-        if (expect == NULL || pattern_matches(expect, p->file != NULL ? p->file : "", p->file_bytes))
+        if (expect == nullptr || pattern_matches(expect, p->file != nullptr ? p->file : "", p->file_bytes))
                 return;
         result->reason = REASON_MISMATCH;
         probe_set_message(result, "the first 64 KiB of %.*s do not match '%.*s'",
@@ -144,8 +144,8 @@ static bool line_has_mechanism(const char *line, const char *name)
 {
         size_t n = strlen(name);
 
-        for (const char *at = line; (at = strstr(at, name)) != NULL; at += n)
-                if (at > line && strchr(" =", at[-1]) != NULL && strchr(" ]", at[n]) != NULL)
+        for (const char *at = line; (at = strstr(at, name)) != nullptr; at += n)
+                if (at > line && strchr(" =", at[-1]) != nullptr && strchr(" ]", at[n]) != nullptr)
                         return true;
         return false;
 }
@@ -155,8 +155,9 @@ static bool line_has_mechanism(const char *line, const char *name)
  * CAPABILITY IMAP4rev1 AUTH=PLAIN AUTH=CRAM-MD5" and "SASL PLAIN SCRAM-SHA-1". */
 static enum sasl_fallback find_offered_sasl_fallback(const char *line)
 {
-        if ((strstr(line, "AUTH") == NULL && strstr(line, "SASL") == NULL) ||
-            (strstr(line, "MD5") == NULL && strstr(line, "SCRAM") == NULL && strstr(line, "NTLM") == NULL))
+        if ((strstr(line, "AUTH") == nullptr && strstr(line, "SASL") == nullptr) ||
+            (strstr(line, "MD5") == nullptr && strstr(line, "SCRAM") == nullptr &&
+             strstr(line, "NTLM") == nullptr))
                 return FALLBACK_NONE;
         if (line_has_mechanism(line, "PLAIN"))
                 return FALLBACK_PLAIN;
@@ -173,8 +174,8 @@ static bool is_error_line(const char *line)
 
         return text_starts_with(line, "-ERR") ||
                (strlen(line) > 4 && (line[0] == '4' || line[0] == '5') && line[3] == ' ') ||
-               (word != NULL && (text_starts_with(word, " NO ") || text_starts_with(word, " BAD ") ||
-                                 text_starts_with(word, " BYE ")));
+               (word != nullptr && (text_starts_with(word, " NO ") || text_starts_with(word, " BAD ") ||
+                                    text_starts_with(word, " BYE ")));
 }
 
 /* Receives the server's responses. Limits their total size, and records only the greeting, errors and the
@@ -215,7 +216,7 @@ static void set_result_from_curl_code(struct probe *p, CURLcode code, struct pro
                 /* The POP3 server has sent a valid greeting but rejected the CAPA command. RFC 1939 does not
                  * require CAPA, so the server counts as working. */
                 *result = (struct probe_result){.reason = REASON_OK};
-        else if (p->check->login.path != NULL && (code == CURLE_OK || p->file_bytes == FTP_FILE_SIZE_MAX))
+        else if (p->check->login.path != nullptr && (code == CURLE_OK || p->file_bytes == FTP_FILE_SIZE_MAX))
                 evaluate_ftp_file(p, result);
         else if (code == CURLE_WRITE_ERROR)
                 *result = (struct probe_result){.reason = REASON_LOCAL_ERROR, .detail = ENOMEM};
@@ -254,9 +255,9 @@ static size_t on_file_data(char *bytes, size_t size, size_t n, void *user)
         struct probe *p = user;
         size_t capacity = FTP_FILE_SIZE_MAX - p->file_bytes, take = n < capacity ? n : capacity;
 
-        if (p->file == NULL)
+        if (p->file == nullptr)
                 p->file = malloc(FTP_FILE_SIZE_MAX + 1);
-        if (p->file == NULL)
+        if (p->file == nullptr)
                 return 0;
         memcpy(p->file + p->file_bytes, bytes, take);
         p->file_bytes += take;
@@ -268,7 +269,7 @@ static size_t on_file_data(char *bytes, size_t size, size_t n, void *user)
  * NULL. */
 static const char *get_url_path(const struct config_check *c)
 {
-        return c->type == CHECK_LDAP ? c->login.base : c->type == CHECK_FTP ? c->login.path : NULL;
+        return c->type == CHECK_LDAP ? c->login.base : c->type == CHECK_FTP ? c->login.path : nullptr;
 }
 
 /* Sets a URL such as "ldap://127.0.0.1:389/cn%3Da?objectClass?base". The entry or file name is
@@ -277,20 +278,20 @@ static bool set_url(struct probe *p)
 {
         const struct config_check *c = p->check;
         bool at_once = c->login.tls == LOGIN_TLS_TLS;
-        char url[1280], ip[IP_TEXT_SIZE], *place = NULL;
+        char url[1280], ip[IP_TEXT_SIZE], *place = nullptr;
         int n;
 
-        const char *host = c->login.name != NULL ? c->login.name
-                           : c->host != NULL     ? c->host
-                                                 : ip_format(&c->ip, ip);
-        if (get_url_path(c) != NULL) {
+        const char *host = c->login.name != nullptr ? c->login.name
+                           : c->host != nullptr     ? c->host
+                                                    : ip_format(&c->ip, ip);
+        if (get_url_path(c) != nullptr) {
                 place = curl_easy_escape(p->easy, get_url_path(c), 0);
-                if (place == NULL)
+                if (place == nullptr)
                         return false;
         }
         n = snprintf(url, sizeof(url),
-                     strchr(host, ':') != NULL ? "%s%s://[%s]:%u/%s%s" : "%s%s://%s:%u/%s%s",
-                     schemes[c->type], at_once ? "s" : "", host, c->port, place == NULL ? "" : place,
+                     strchr(host, ':') != nullptr ? "%s%s://[%s]:%u/%s%s" : "%s%s://%s:%u/%s%s",
+                     schemes[c->type], at_once ? "s" : "", host, c->port, place == nullptr ? "" : place,
                      c->type == CHECK_LDAP ? "?objectClass?base" : "");
         curl_free(place);
         if (n >= (int)sizeof(url))
@@ -304,7 +305,7 @@ static void set_protocol_test_command(struct probe *p)
 
         switch (p->check->type) {
         case CHECK_FTP:
-                if (p->check->login.path == NULL)
+                if (p->check->login.path == nullptr)
                         curl_easy_setopt(e, CURLOPT_NOBODY, 1L);
                 /* Request the file by its full path, without CWD, and let the server interpret any "/". */
                 curl_easy_setopt(e, CURLOPT_FTP_FILEMETHOD, (long)CURLFTPMETHOD_NOCWD);
@@ -327,15 +328,16 @@ static void set_curl_options(struct probe *p)
                          (long)(login->tls == LOGIN_TLS_NONE ? CURLUSESSL_NONE : CURLUSESSL_ALL));
         probe_curl_set_tls_verify(e, login->verify, login->ca);
         curl_easy_setopt(e, CURLOPT_CERTINFO, login->days > 0 ? 1L : 0L);
-        if (login->user != NULL) {
+        if (login->user != nullptr) {
                 curl_easy_setopt(e, CURLOPT_USERNAME, login->user);
-                curl_easy_setopt(e, CURLOPT_PASSWORD, login->password == NULL ? "" : login->password);
+                curl_easy_setopt(e, CURLOPT_PASSWORD, login->password == nullptr ? "" : login->password);
         }
         for (enum sasl_fallback i = FALLBACK_PLAIN; i < FALLBACK_COUNT; i++)
-                if (tfind(p->check, &fallback_checks[i], compare_pointers) != NULL)
+                if (tfind(p->check, &fallback_checks[i], compare_pointers) != nullptr)
                         use_sasl_fallback(p, i);
         curl_easy_setopt(e, CURLOPT_SSL_SESSIONID_CACHE, uses_tls_data_connection(p->check) ? 1L : 0L);
-        curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, login->path != NULL ? on_file_data : on_server_response);
+        curl_easy_setopt(e, CURLOPT_WRITEFUNCTION,
+                         login->path != nullptr ? on_file_data : on_server_response);
         curl_easy_setopt(e, CURLOPT_WRITEDATA, p);
         curl_easy_setopt(e, CURLOPT_HEADERFUNCTION, on_server_response);
         curl_easy_setopt(e, CURLOPT_HEADERDATA, p);
@@ -345,18 +347,18 @@ static int start_probe(void *shared, const struct probe_context *context, const 
                        probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         static const struct ip as_it_is;
-        bool is_named = check->host != NULL || check->login.name != NULL;
+        bool is_named = check->host != nullptr || check->login.name != nullptr;
         struct probe *p = calloc(1, sizeof(*p));
         int r = -ENOMEM;
 
-        if (p == NULL)
+        if (p == nullptr)
                 return -ENOMEM;
         p->loop = shared;
         p->check = check;
         p->on_done = on_done;
         p->user = user;
         p->easy = probe_curl_acquire_handle(p->loop);
-        if (p->easy != NULL && set_url(p)) {
+        if (p->easy != nullptr && set_url(p)) {
                 set_curl_options(p);
                 set_protocol_test_command(p);
                 p->connect_to =
@@ -385,11 +387,12 @@ static void abort_probe(struct probe *p, struct probe_result *ret_result)
 }
 
 #define LOGIN_PROBE_OPS                                                                                      \
-        {                                                                                                    \
-                .open = probe_curl_open, .close = probe_curl_close, .start = start_probe,                    \
-                .abort = abort_probe, .is_connecting = is_probe_connecting,                                  \
-                .remove_check = clear_sasl_fallback                                                          \
-        }
+        {.open = probe_curl_open,                                                                            \
+         .close = probe_curl_close,                                                                          \
+         .start = start_probe,                                                                               \
+         .abort = abort_probe,                                                                               \
+         .is_connecting = is_probe_connecting,                                                               \
+         .remove_check = clear_sasl_fallback}
 
 PROBE_EXPORT extern const struct probe_ops probe_ftp, probe_smtp, probe_imap, probe_pop3, probe_ldap;
 const struct probe_ops probe_ftp = LOGIN_PROBE_OPS;

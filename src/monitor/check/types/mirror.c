@@ -143,7 +143,7 @@ static int start_probe(void *shared, const struct probe_context *context, const 
 {
         struct probe *p = calloc(1, sizeof(*p));
 
-        if (p == NULL)
+        if (p == nullptr)
                 return -ENOMEM;
         p->connection = (struct tcp_request){.poller = context->poller, .on_done = on_done, .user = user};
         p->check = CHECK_PRIVATE(struct check_mirror, check);

@@ -72,7 +72,7 @@ static int start_probe(void *shared, const struct probe_context *context, const 
                 .check = check, .on_response = on_radius_response, .on_done = on_request_done, .user = p};
         int r;
 
-        if (p == NULL)
+        if (p == nullptr)
                 return -ENOMEM;
         p->check = check;
         p->on_done = on_done;

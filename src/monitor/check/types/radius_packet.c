@@ -30,11 +30,11 @@ static int compute_md5(const struct digest_input *part, size_t count,
                        uint8_t digest[static RADIUS_DIGEST_SIZE])
 {
         EVP_MD_CTX *c = EVP_MD_CTX_new();
-        bool made = c && EVP_DigestInit_ex(c, EVP_md5(), NULL) == 1;
+        bool made = c && EVP_DigestInit_ex(c, EVP_md5(), nullptr) == 1;
 
         for (size_t i = 0; made && i < count; i++)
                 made = EVP_DigestUpdate(c, part[i].data, part[i].n) == 1;
-        made = made && EVP_DigestFinal_ex(c, digest, NULL) == 1;
+        made = made && EVP_DigestFinal_ex(c, digest, nullptr) == 1;
         EVP_MD_CTX_free(c);
         return made ? 0 : -ENOTSUP;
 }

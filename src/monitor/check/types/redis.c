@@ -41,11 +41,11 @@ static int start_probe(void *shared, const struct probe_context *context, const 
 {
         struct probe *p = calloc(1, sizeof(*p));
 
-        if (p == NULL)
+        if (p == nullptr)
                 return -ENOMEM;
         p->connection = (struct tcp_request){.poller = context->poller, .on_done = on_done, .user = user};
         p->login = &check->login;
-        p->answer.awaiting_auth = check->login.password != NULL;
+        p->answer.awaiting_auth = check->login.password != nullptr;
         int fd = probe_connect(&check->ip, check->port, &check->source);
         return tcp_request_start(&p->connection, fd, on_ready, ret_probe);
 }

@@ -61,10 +61,10 @@ size_t redis_encode_request(const struct check_login *login, char text[static RE
 {
         size_t n = 0;
 
-        if (login->password != NULL) {
+        if (login->password != nullptr) {
                 n += (size_t)snprintf(text, REDIS_REQUEST_MAX, "*%d\r\n$4\r\nAUTH\r\n",
-                                      login->user == NULL ? 2 : 3);
-                if (login->user != NULL)
+                                      login->user == nullptr ? 2 : 3);
+                if (login->user != nullptr)
                         n += put_argument(text + n, REDIS_REQUEST_MAX - n, login->user);
                 n += put_argument(text + n, REDIS_REQUEST_MAX - n, login->password);
         }

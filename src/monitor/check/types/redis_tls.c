@@ -9,7 +9,7 @@
  * handshake, and the TLS alert that names the cause can be lost when the connection closes. */
 static bool may_need_client_certificate(const struct probe *p, int error)
 {
-        return p->check->login.certificate == NULL &&
+        return p->check->login.certificate == nullptr &&
                (error == SSL_ERROR_SYSCALL ||
                 ERR_GET_REASON(ERR_peek_last_error()) == SSL_R_UNEXPECTED_EOF_WHILE_READING);
 }
@@ -63,7 +63,7 @@ static void on_handshake_done(struct probe *p)
                         return;
                 }
         }
-        p->answer.awaiting_auth = login->password != NULL;
+        p->answer.awaiting_auth = login->password != nullptr;
         /* A single write is enough, because the request fits into the buffer of a new socket. */
         int n = SSL_write(p->ssl, request, (int)redis_encode_request(login, request));
         if (n <= 0)

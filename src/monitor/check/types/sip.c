@@ -256,7 +256,7 @@ static int start_probe(void *shared, const struct probe_context *context, const 
         struct probe *p = calloc(1, sizeof(*p));
         int r;
 
-        if (p == NULL)
+        if (p == nullptr)
                 return -ENOMEM;
         *p = (struct probe){.check = check, .on_done = on_done, .user = user, .fd = -1};
         r = generate_branch_id(p);

@@ -106,7 +106,7 @@ static bool parse_header_field(const char *line, size_t n, const char *branch, s
         if (header_name_equals(name, "Via", "v") && !seen->via) {
                 seen->via = true;
                 seen->branch_matches = via_header_has_branch(value, branch);
-        } else if (header_name_equals(name, "CSeq", NULL)) {
+        } else if (header_name_equals(name, "CSeq", nullptr)) {
                 static const char method[] = "OPTIONS";
                 size_t m = strlen(method);
                 seen->options = value.n > m && memcmp(value.start + value.n - m, method, m) == 0;

@@ -62,9 +62,9 @@ static bool is_connected_to_itself(const struct probe *probe)
 static int hex_digit_value(char c)
 {
         static const char digits[] = "0123456789abcdef";
-        const char *at = c == '\0' ? NULL : strchr(digits, c | 0x20);
+        const char *at = c == '\0' ? nullptr : strchr(digits, c | 0x20);
 
-        return at == NULL ? -1 : (int)(at - digits);
+        return at == nullptr ? -1 : (int)(at - digits);
 }
 
 /* Converts the escapes \r, \n, \t, \\ and \xHH to bytes, and keeps any other backslash. Returns the number of
@@ -80,7 +80,7 @@ static size_t unescape_send_string(const char *text, char bytes[static SEND_STRI
                         const char *name = strchr(names, text[1]);
                         int high = hex_digit_value(text[2]), low = high < 0 ? -1 : hex_digit_value(text[3]);
 
-                        if (name != NULL) {
+                        if (name != nullptr) {
                                 bytes[n] = means[name - names];
                                 text++;
                         } else if (text[1] == 'x' && high >= 0 && low >= 0) {
@@ -140,14 +140,15 @@ static bool handle_connect_result(struct probe *probe, uint32_t events)
         probe->connection.connected = error == 0;
         if (error != 0)
                 finish_probe(probe, reason_from_errno(error, false), error);
-        else if (probe->check->socket == NULL && is_connected_to_itself(probe))
+        else if (probe->check->socket == nullptr && is_connected_to_itself(probe))
                 finish_probe(probe, REASON_REFUSED, 0);
-        else if (text != NULL && send(probe->connection.polled.fd, bytes, unescape_send_string(text, bytes),
-                                      MSG_NOSIGNAL | MSG_DONTWAIT) == -1)
+        else if (text != nullptr &&
+                 send(probe->connection.polled.fd, bytes, unescape_send_string(text, bytes),
+                      MSG_NOSIGNAL | MSG_DONTWAIT) == -1)
                 /* The string fits into a new socket's buffer, so EAGAIN cannot occur, and any error ends the
                  * probe. */
                 finish_probe(probe, reason_from_errno(errno, true), errno);
-        else if (probe->check->tcp.expect == NULL)
+        else if (probe->check->tcp.expect == nullptr)
                 finish_probe(probe, REASON_OK, 0);
         else
                 return true;
@@ -168,13 +169,13 @@ static int start_probe(void *shared, const struct probe_context *context, const 
                        probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct probe *probe =
-                calloc(1, sizeof(*probe) + (check->tcp.expect != NULL ? RESPONSE_SIZE_MAX + 1 : 0));
+                calloc(1, sizeof(*probe) + (check->tcp.expect != nullptr ? RESPONSE_SIZE_MAX + 1 : 0));
 
-        if (probe == NULL)
+        if (probe == nullptr)
                 return -ENOMEM;
         probe->connection = (struct tcp_request){.poller = context->poller, .on_done = on_done, .user = user};
         probe->check = check;
-        int fd = check->socket != NULL
+        int fd = check->socket != nullptr
                          ? socket_connect_unix(check->socket, SOCK_STREAM | SOCK_NONBLOCK, SPAN_ZERO)
                          : probe_connect(&check->ip, check->port, &check->source);
         return tcp_request_start(&probe->connection, fd, on_ready, ret_probe);

@@ -70,7 +70,8 @@ static struct ip unmap_ipv4_address(const struct ip *ip)
 
 static bool listener_serves_check(const struct trap_listener *listener, const struct config_check *c)
 {
-        return listener != NULL && listener->port == c->port && listener->source.family == c->source.family &&
+        return listener != nullptr && listener->port == c->port &&
+               listener->source.family == c->source.family &&
                (listener->source.family == 0 || ip_equal(&listener->source, &c->source));
 }
 
@@ -81,9 +82,9 @@ static bool trap_matches_check(const struct trap *t, const struct ip *from,
                 return false;
         if (c->ip.family != 0 && !ip_equal(&c->ip, from))
                 return false;
-        if (c->trap.user != NULL && strcmp(c->trap.user, t->user) != 0)
+        if (c->trap.user != nullptr && strcmp(c->trap.user, t->user) != 0)
                 return false;
-        if (c->trap.password != NULL && strcmp(c->trap.password, t->password) != 0)
+        if (c->trap.password != nullptr && strcmp(c->trap.password, t->password) != 0)
                 return false;
         return strcmp(c->trap.group, t->group) == 0 && strcmp(c->trap.service, t->service) == 0;
 }
@@ -94,7 +95,7 @@ static void on_trap(struct trap_listener *listener, const char *bytes, size_t n,
 
         if (trap_parse(bytes, n, &trap) != 0)
                 return;
-        for (struct trap_state *t = listener->traps->states; t != NULL; t = t->next) {
+        for (struct trap_state *t = listener->traps->states; t != nullptr; t = t->next) {
                 if (!trap_matches_check(&trap, from, listener, t->check))
                         continue;
                 t->received = true;
@@ -150,19 +151,19 @@ static int open_trap_socket(uint16_t port, const struct ip *source)
 
 static int ensure_listener(struct trap_shared *traps, uv_loop_t *loop, const struct config_check *c)
 {
-        struct trap_listener **place = NULL, *h;
+        struct trap_listener **place = nullptr, *h;
         int r;
 
         for (size_t i = 0; i < LISTENERS_MAX; i++) {
                 if (listener_serves_check(traps->listener[i], c))
                         return 0;
-                if (place == NULL && traps->listener[i] == NULL)
+                if (place == nullptr && traps->listener[i] == nullptr)
                         place = &traps->listener[i];
         }
-        if (place == NULL)
+        if (place == nullptr)
                 return -EMFILE;
         h = calloc(1, sizeof(*h));
-        if (h == NULL)
+        if (h == nullptr)
                 return -ENOMEM;
         r = h->fd = open_trap_socket(c->port, &c->source);
         if (r >= 0)
@@ -183,7 +184,7 @@ static int ensure_listener(struct trap_shared *traps, uv_loop_t *loop, const str
 
 static void free_listener(struct trap_listener *listener)
 {
-        if (listener == NULL)
+        if (listener == nullptr)
                 return;
         uv_close((uv_handle_t *)&listener->poll, loop_free_handle_data);
         close(listener->fd);
@@ -195,13 +196,13 @@ static struct trap_state *find_or_add_trap_state(struct trap_shared *traps, cons
 {
         struct trap_state *t = traps->states;
 
-        while (t != NULL && t->check != check)
+        while (t != nullptr && t->check != check)
                 t = t->next;
-        if (t != NULL)
+        if (t != nullptr)
                 return t;
         t = calloc(1, sizeof(*t));
-        if (t == NULL)
-                return NULL;
+        if (t == nullptr)
+                return nullptr;
         t->check = check;
         t->since = instant_now();
         t->next = traps->states;
@@ -255,10 +256,10 @@ static int start_probe(void *shared, const struct probe_context *context, const 
                        probe_done_fn *on_done, void *user, struct probe **ret_probe)
 {
         struct trap_state *state = find_or_add_trap_state(shared, check);
-        int r = state == NULL ? -ENOMEM : ensure_listener(shared, context->loop, check);
-        struct probe *p = r == 0 ? calloc(1, sizeof(*p)) : NULL;
+        int r = state == nullptr ? -ENOMEM : ensure_listener(shared, context->loop, check);
+        struct probe *p = r == 0 ? calloc(1, sizeof(*p)) : nullptr;
 
-        if (p == NULL)
+        if (p == nullptr)
                 return r == 0 ? -ENOMEM : r;
         p->state = state;
         p->on_done = on_done;
@@ -280,7 +281,7 @@ static void restore_last_trap(void *shared, const struct config_check *check, co
 {
         struct trap_state *state = find_or_add_trap_state(shared, check);
 
-        if (state == NULL || state->received)
+        if (state == nullptr || state->received)
                 return;
         state->received = true;
         state->received_at = past->trap_at;
@@ -295,20 +296,20 @@ static void remove_trap_state(void *shared, const struct config_check *check)
         struct trap_shared *traps = shared;
         struct trap_state **at = &traps->states, *t;
 
-        while (*at != NULL && (*at)->check != check)
+        while (*at != nullptr && (*at)->check != check)
                 at = &(*at)->next;
         t = *at;
-        if (t == NULL)
+        if (t == nullptr)
                 return;
         *at = t->next;
         free(t);
         for (size_t i = 0; i < LISTENERS_MAX; i++) {
                 bool wanted = false;
-                for (t = traps->states; t != NULL; t = t->next)
+                for (t = traps->states; t != nullptr; t = t->next)
                         wanted |= listener_serves_check(traps->listener[i], t->check);
                 if (!wanted) {
                         free_listener(traps->listener[i]);
-                        traps->listener[i] = NULL;
+                        traps->listener[i] = nullptr;
                 }
         }
 }
@@ -316,14 +317,14 @@ static void remove_trap_state(void *shared, const struct config_check *check)
 static int create_shared_state(const struct probe_context *context, void **ret_shared)
 {
         *ret_shared = calloc(1, sizeof(struct trap_shared));
-        return *ret_shared == NULL ? -ENOMEM : 0;
+        return *ret_shared == nullptr ? -ENOMEM : 0;
 }
 
 static void free_shared_state(void *shared)
 {
         struct trap_shared *traps = shared;
 
-        while (traps->states != NULL)
+        while (traps->states != nullptr)
                 remove_trap_state(traps, traps->states->check);
         free(traps);
 }

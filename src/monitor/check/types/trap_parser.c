@@ -85,11 +85,11 @@ int trap_parse(const char *bytes, size_t n, struct trap *ret_trap)
         *ret_trap = (struct trap){0};
         while (n > 0) {
                 const char *end = memchr(bytes, '\n', n);
-                size_t line = end == NULL ? n : (size_t)(end - bytes);
+                size_t line = end == nullptr ? n : (size_t)(end - bytes);
 
                 if (!parse_trap_line(ret_trap, bytes, line, &has_status))
                         return -EBADMSG;
-                line += end == NULL ? 0 : 1;
+                line += end == nullptr ? 0 : 1;
                 bytes += line;
                 n -= line;
         }

@@ -130,26 +130,21 @@ static void find_units(const struct inspection *in, struct program *p, const str
         const char *name;
         void *next;
 
-        json_object_foreach_safe(servers, next, name, value)
-        {
+        json_object_foreach_safe (servers, next, name, value) {
                 add_endpoint(p, all, name);
         }
-        json_object_foreach(p->sockets, name, value)
-        {
+        json_object_foreach (p->sockets, name, value) {
                 add_endpoint(p, all, json_get_string(all->clients, name));
         }
-        json_object_foreach(p->paths, name, value)
-        {
+        json_object_foreach (p->paths, name, value) {
                 add_endpoint(p, all, name + (text_starts_with(name, "/var/run/") ? strlen("/var") : 0));
         }
-        json_object_foreach(p->backends, name, value)
-        {
+        json_object_foreach (p->backends, name, value) {
                 if (fnmatch("@(localhost|127.*|\\[::1\\]):*", name, FNM_EXTMATCH) == 0)
                         add_endpoint(p, all, PATH_FORMAT("port %s", strrchr(name, ':') + 1));
         }
         /* A database server that haven manages works in its data directory. */
-        json_object_foreach(servers, name, value)
-        {
+        json_object_foreach (servers, name, value) {
                 const char *unit = json_get_string(value, "unit");
                 if (unit[0] && strcmp(unit, "havend.service") != 0 && !json_has_string(p->unit, "Id", unit) &&
                     !inventory_find_enclosing(in->replicated, json_get_string(value, "directory")))

@@ -43,8 +43,7 @@ static bool contains_replicated_path(const struct inspection *in, const char *di
         const char *path;
         json_t *unused;
 
-        json_object_foreach(in->replicated, path, unused)
-        {
+        json_object_foreach (in->replicated, path, unused) {
                 if (path_is_within(path, directory))
                         return true;
         }
@@ -312,8 +311,7 @@ static void add_paths(struct examination x, enum evidence evidence, json_t *path
         json_t *unused;
 
         x.evidence = evidence;
-        json_object_foreach(paths, path, unused)
-        {
+        json_object_foreach (paths, path, unused) {
                 if (path[0] != '/' || !can_hold_state(evidence, path))
                         continue;
                 if (evidence <= EVIDENCE_WRITTEN ||
@@ -331,14 +329,12 @@ static void merge_directories(struct program *p)
         json_t *value;
         void *next;
 
-        json_object_foreach_safe(p->directories, next, path, value)
-        {
+        json_object_foreach_safe (p->directories, next, path, value) {
                 if (is_within_state(p->directories,
                                     PATH_FORMAT("%.*s", (int)(strrchr(path, '/') - path), path)))
                         json_object_del(p->directories, path);
         }
-        json_object_foreach(p->open_files, path, value)
-        {
+        json_object_foreach (p->open_files, path, value) {
                 const char *directory = inventory_find_enclosing(p->directories, path);
                 if (directory && json_is_true(value) && !inventory_is_transient(path))
                         json_object_set_new(json_object_get(p->directories, directory), "is_open",

@@ -65,8 +65,7 @@ static void add_paths(const struct inspection *in, json_t *found, json_t *paths)
         const char *path;
         json_t *unused;
 
-        json_object_foreach(paths, path, unused)
-        {
+        json_object_foreach (paths, path, unused) {
                 add_path(in, found, path);
         }
 }
@@ -82,7 +81,7 @@ static void add_executable(const struct inspection *in, const struct program *p,
         if (!realpath(PATH_FORMAT("/proc/%lld/exe", pid), path))
                 return;
         add_path(in, found, path);
-        if (glob(PATH_FORMAT("/usr/local/lib/%s*", basename(path)), 0, NULL, &modules) != 0)
+        if (glob(PATH_FORMAT("/usr/local/lib/%s*", basename(path)), 0, nullptr, &modules) != 0)
                 return;
         for (char **directory = modules.gl_pathv; *directory; directory++)
                 add_path(in, found, *directory);
@@ -101,8 +100,7 @@ json_t *inventory_list_installed(const struct inspection *in, const struct progr
         add_paths(in, found, p->embedded_paths);
         json_auto_t *unpackaged = json_copy(found);
         packages_remove_shipped(unpackaged);
-        json_object_foreach(found, path, unused)
-        {
+        json_object_foreach (found, path, unused) {
                 /* A package creates a document root, which its administrator fills. */
                 if (json_object_get(unpackaged, path) || path_is_within(path, "/var/www") ||
                     path_is_within(path, "/srv"))

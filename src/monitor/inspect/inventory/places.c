@@ -30,7 +30,7 @@ const char *inventory_find_enclosing(const json_t *directories, const char *path
                 if (found)
                         return json_object_iter_key(found);
         }
-        return NULL;
+        return nullptr;
 }
 
 /* A file system that a script of a group might have mounted must not be kept busy. */
@@ -51,8 +51,7 @@ void inventory_read_places(struct inspection *in)
 
         (void)mount_table_read("/proc/self/mountinfo", &table);
         in->replicated = json_object();
-        json_object_foreach(json_object_get(in->request, "replicated"), path, group)
-        {
+        json_object_foreach (json_object_get(in->request, "replicated"), path, group) {
                 /* A mounted file system might hang. */
                 json_object_set(in->replicated,
                                 !mount_find_by_path(&table, path) && realpath(path, real) ? real : path,
@@ -95,7 +94,7 @@ bool inventory_is_transient_name(const char *name)
         text_copy(words, sizeof(words), name);
         for (char *c = words; *c; c++)
                 *c = (char)(*c >= 'A' && *c <= 'Z' ? *c - 'A' + 'a' : *c);
-        for (char *word = strtok_r(words, "._-", &rest); word; word = strtok_r(NULL, "._-", &rest))
+        for (char *word = strtok_r(words, "._-", &rest); word; word = strtok_r(nullptr, "._-", &rest))
                 if (word[strspn(word, "0123456789")] && !text_has_word("bz2 gz xz zst", word))
                         last = word;
         return text_has_word(TRANSIENT_WORDS, last) || text_has_word(INCIDENTAL_NAMES, name) ||
@@ -107,7 +106,7 @@ bool inventory_is_transient(const char *path)
         char copy[PATH_MAX], *rest;
 
         text_copy(copy, sizeof(copy), path);
-        for (char *name = strtok_r(copy, "/", &rest); name; name = strtok_r(NULL, "/", &rest))
+        for (char *name = strtok_r(copy, "/", &rest); name; name = strtok_r(nullptr, "/", &rest))
                 if (inventory_is_transient_name(name))
                         return true;
         return fnmatch("/var/@(backups|crash|lib/haven*)", path, FNM_EXTMATCH | FNM_LEADING_DIR) == 0;

@@ -35,14 +35,14 @@ static const struct group *find_group(const char *name)
 {
         uint32_t number;
 
-        return number_parse_u32(name, &number) ? getgrgid(number) : name[0] ? getgrnam(name) : NULL;
+        return number_parse_u32(name, &number) ? getgrgid(number) : name[0] ? getgrnam(name) : nullptr;
 }
 
 static const struct passwd *find_user(const char *name)
 {
         uint32_t number;
 
-        return number_parse_u32(name, &number) ? getpwuid(number) : name[0] ? getpwnam(name) : NULL;
+        return number_parse_u32(name, &number) ? getpwuid(number) : name[0] ? getpwnam(name) : nullptr;
 }
 
 static void add_group(json_t *groups, const struct group *group)
@@ -60,7 +60,7 @@ json_t *inventory_describe_account(const struct program *p, const char *name)
         int count = GROUP_LIST_MAX;
 
         if (!user)
-                return NULL;
+                return nullptr;
         json_t *groups = json_object(),
                *account = json_pack("{s:I, s:I, s:o}", "uid", (json_int_t)user->pw_uid, "gid",
                                     (json_int_t)user->pw_gid, "groups", groups);
@@ -84,8 +84,7 @@ bool inventory_has_user(const json_t *accounts, uid_t uid)
         const char *name;
         json_t *account;
 
-        json_object_foreach((json_t *)accounts, name, account)
-        {
+        json_object_foreach ((json_t *)accounts, name, account) {
                 if (json_get_integer(account, "uid") == uid && is_distinctive(name))
                         return true;
         }
@@ -97,10 +96,8 @@ bool inventory_has_group(const json_t *accounts, gid_t gid)
         const char *name, *group;
         json_t *account, *number;
 
-        json_object_foreach((json_t *)accounts, name, account)
-        {
-                json_object_foreach(json_object_get(account, "groups"), group, number)
-                {
+        json_object_foreach ((json_t *)accounts, name, account) {
+                json_object_foreach (json_object_get(account, "groups"), group, number) {
                         if (json_integer_value(number) == gid && is_distinctive(name))
                                 return true;
                 }
@@ -183,7 +180,7 @@ static void read_process(struct sample *s, pid_t pid)
 
 static void read_process_list(struct sample *s, const char *path)
 {
-        auto_free char *pids = NULL;
+        auto_free char *pids = nullptr;
 
         (void)file_read_all(path, SIZE_MAX, &pids);
         for (char *rest = pids, *pid; s->processes < PROCESSES_MAX && (pid = strsep(&rest, "\n")) && pid[0];)
@@ -195,7 +192,7 @@ static void read_cgroup(struct sample *s, const char *cgroup)
         glob_t found;
 
         if (!cgroup[0] || glob(PATH_FORMAT("%s{,/*,/*/*}/cgroup.procs", cgroup), GLOB_BRACE | GLOB_NOESCAPE,
-                               NULL, &found) != 0)
+                               nullptr, &found) != 0)
                 return;
         for (char **path = found.gl_pathv; *path; path++)
                 read_process_list(s, *path);
@@ -208,14 +205,12 @@ static void describe_accounts(struct program *p, json_t *users)
         json_t *known = inspect_ensure_object(p->memory, "accounts"), *unused;
         const char *name;
 
-        json_object_foreach(users, name, unused)
-        {
+        json_object_foreach (users, name, unused) {
                 const struct passwd *user = find_user(name);
                 if (user && json_object_size(known) < ACCOUNTS_MAX)
                         json_object_set_new(known, user->pw_name, json_true());
         }
-        json_object_foreach(known, name, unused)
-        {
+        json_object_foreach (known, name, unused) {
                 json_object_set_new(p->accounts, name, inventory_describe_account(p, name));
         }
 }

@@ -80,8 +80,7 @@ static void add_used_units(struct program_list *list, size_t user, json_t *kept)
         const char *unit;
         json_t *endpoint;
 
-        json_object_foreach(p.units, unit, endpoint)
-        {
+        json_object_foreach (p.units, unit, endpoint) {
                 if (has_unit(list, unit) || serves_the_machine(json_string_value(endpoint)))
                         continue;
                 json_t *settings = json_pack("{s:s+++, s:s, s:s}", "object", unit, " (used by ", p.object,
@@ -104,7 +103,7 @@ struct program *inventory_take(struct inspection *in, size_t *ret_count)
         *ret_count = list.count;
         add_members(&list, "agents", true);
         if (list.count == 0)
-                return NULL;
+                return nullptr;
         inventory_find_units(in, list.item, list.count);
         for (size_t i = 0, declared = list.count; i < declared; i++)
                 add_used_units(&list, i, kept);

@@ -74,8 +74,7 @@ static void add_called_programs(const struct script_search *s, const char *text)
         if (fnmatch("#!*[/ ]?(ba|da)sh?( *)", PATH_FORMAT("%.*s", (int)strcspn(text, "\n"), text),
                     FNM_EXTMATCH) == 0)
                 add_shell_commands(named, text);
-        json_object_foreach(named, path, unused)
-        {
+        json_object_foreach (named, path, unused) {
                 if (inspect_stat(s->in, path, &st) && S_ISREG(st.st_mode) && st.st_mode & S_IXUSR)
                         json_object_set_new(s->program->paths, path, json_true());
         }
@@ -84,7 +83,7 @@ static void add_called_programs(const struct script_search *s, const char *text)
 /* A file of a system account might be generated, like a compiled template. */
 static void add_script(const struct script_search *s, const char *name)
 {
-        auto_free char *text = NULL;
+        auto_free char *text = nullptr;
         char path[PATH_MAX];
         struct stat st;
 
@@ -105,7 +104,7 @@ static void add_directory(const struct script_search *s, const char *directory)
 
         if (inventory_is_system_directory(directory) || text_ends_with(directory, "bin") ||
             fnmatch("/@(srv|home?(/*))", directory, FNM_EXTMATCH | FNM_PATHNAME) == 0 ||
-            glob(PATH_FORMAT("%s/{,app/,inc*/,lib/,src/}*.*", directory), GLOB_BRACE, NULL, &found) != 0)
+            glob(PATH_FORMAT("%s/{,app/,inc*/,lib/,src/}*.*", directory), GLOB_BRACE, nullptr, &found) != 0)
                 return;
         for (char **path = found.gl_pathv; *path; path++)
                 if (inventory_is_script_name(*path))
@@ -148,21 +147,18 @@ json_t *inventory_list_scripts(const struct inspection *in, struct program *p)
         for (size_t i = 0; p->unit && i < json_array_size(p->argv); i++)
                 add_file(&s, PATH_FORMAT("%s/%s", json_get_string(p->unit, "WorkingDirectory"),
                                          string_at(p->argv, i)));
-        json_object_foreach(named, name, unused)
-        {
+        json_object_foreach (named, name, unused) {
                 add_file(&s, name);
                 add_file(&s, PATH_FORMAT("%s/index.php", name));
         }
         json_object_update(packages, inventory_find_hosted_packages(in, p));
-        json_object_foreach(packages, name, unused)
-        {
+        json_object_foreach (packages, name, unused) {
                 inspect_add_plugins(in, name, plugins);
         }
         /* The order decides which scripts exceed the limit. */
         auto_free char *text = json_dumps(plugins, JSON_SORT_KEYS);
-        json_auto_t *sorted = text ? json_loads(text, 0, NULL) : NULL;
-        json_object_foreach(sorted, name, unused)
-        {
+        json_auto_t *sorted = text ? json_loads(text, 0, nullptr) : nullptr;
+        json_object_foreach (sorted, name, unused) {
                 add_software(&s, name);
         }
         return s.found;

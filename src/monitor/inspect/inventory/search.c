@@ -49,7 +49,7 @@ enum target { TARGET_WRITABLE = 1, TARGET_WRITTEN = 2 };
 
 static bool has_acl(const char *path)
 {
-        return lgetxattr(path, "system.posix_acl_access", NULL, 0) > 0;
+        return lgetxattr(path, "system.posix_acl_access", nullptr, 0) > 0;
 }
 
 static void find_written_files(struct walk *w, const char *directory, const struct stat *st)
@@ -152,8 +152,7 @@ static void search_usual_places(const struct walk *w)
                 search_usual_place(*w, parents[i], 1, TARGET_WRITABLE);
         search_usual_place(*w, "/var/lib", 1, TARGET_WRITTEN);
         for (const struct program *p = w->programs; p < w->programs + w->count; p++)
-                json_object_foreach(p->paths, path, unused)
-                {
+                json_object_foreach (p->paths, path, unused) {
                         if (path_is_within(path, "/usr/share") && !inventory_is_system_directory(path))
                                 search_usual_place(*w, path, 2, TARGET_WRITABLE);
                 }
@@ -197,8 +196,7 @@ json_t *inventory_search(struct inspection *in, const struct program *programs, 
         const char *path;
         void *next;
 
-        json_object_foreach_safe(found, next, path, unused)
-        {
+        json_object_foreach_safe (found, next, path, unused) {
                 if (!inventory_is_local(in, path) || access(path, F_OK) == -1)
                         json_object_del(found, path);
         }

@@ -62,8 +62,7 @@ void inventory_find_packages(const struct inspection *in, struct program *p)
         json_t *unused;
 
         json_object_update(p->packages, find_owners(inspect_ensure_object(p->memory, "own"), files, true));
-        json_object_foreach(p->packages, name, unused)
-        {
+        json_object_foreach (p->packages, name, unused) {
                 packages_add_paths(name, p->package_paths);
         }
 }
@@ -93,8 +92,7 @@ bool inventory_is_packaged(const struct program *p, const char *path, const stru
         if (json_object_get(shipped, path) || !text_is_sanitized(path))
                 return json_object_get(shipped, path);
         json_t *packages = inventory_find_owners(p, path);
-        json_object_foreach(packages, name, unused)
-        {
+        json_object_foreach (packages, name, unused) {
                 packages_add_paths(name, shipped);
         }
         return json_object_get(shipped, path);
@@ -111,8 +109,7 @@ static void add_own_configuration(json_t *found, json_t *paths)
         const char *path;
         json_t *unused;
 
-        json_object_foreach(paths, path, unused)
-        {
+        json_object_foreach (paths, path, unused) {
                 if (inventory_is_own_configuration(path) && !inventory_find_enclosing(found, path))
                         json_object_set_new(found, path, json_true());
         }
@@ -127,8 +124,7 @@ json_t *inventory_list_configuration(const struct program *p)
         for (size_t i = 0; i < json_array_size(of_unit); i++)
                 json_object_set_new(found, PATH_FORMAT("/etc/%s", string_at(of_unit, i)), json_true());
         add_own_configuration(found, p->package_paths);
-        json_object_foreach(p->packages, name, unused)
-        {
+        json_object_foreach (p->packages, name, unused) {
                 json_auto_t *files = packages_list_configuration(name);
                 add_own_configuration(found, files);
         }
@@ -143,8 +139,7 @@ static json_t *list_hosted_code(const struct inspection *in, const struct progra
         struct stat st;
         glob_t found;
 
-        json_object_foreach(p->paths, path, unused)
-        {
+        json_object_foreach (p->paths, path, unused) {
                 /* A package can assemble its document root in /var, from files or links. */
                 char target[PATH_MAX];
                 if (inventory_is_local(in, path) && realpath(PATH_FORMAT("%s/index.php", path), target))
@@ -153,7 +148,7 @@ static json_t *list_hosted_code(const struct inspection *in, const struct progra
                         continue;
                 if (text_ends_with(path, ".so"))
                         add_file(in, files, path);
-                if (!S_ISDIR(st.st_mode) || glob(PATH_FORMAT("%s/index.*", path), 0, NULL, &found) != 0)
+                if (!S_ISDIR(st.st_mode) || glob(PATH_FORMAT("%s/index.*", path), 0, nullptr, &found) != 0)
                         continue;
                 for (char **page = found.gl_pathv; *page; page++)
                         add_file(in, files, *page);
@@ -173,8 +168,7 @@ static void add_innermost_configuration(const struct inspection *in, json_t *fou
 
         packages_add_paths(package, paths);
         json_object_update(paths, files);
-        json_object_foreach(paths, path, unused)
-        {
+        json_object_foreach (paths, path, unused) {
                 if (!inventory_is_own_configuration(path) || !inspect_stat(in, path, &st))
                         continue;
                 if (S_ISDIR(st.st_mode))
@@ -197,8 +191,7 @@ json_t *inventory_list_hosted_configuration(const struct inspection *in, const s
         json_t *packages = inventory_find_hosted_packages(in, p), *found = json_object(), *unused;
         const char *name;
 
-        json_object_foreach(packages, name, unused)
-        {
+        json_object_foreach (packages, name, unused) {
                 if (!json_object_get(p->packages, name))
                         add_innermost_configuration(in, found, name);
         }
@@ -235,14 +228,13 @@ json_t *inventory_list_embedded_paths(const struct inspection *in, const struct 
         const char *name;
         struct stat st;
 
-        json_object_foreach(p->environment, name, value)
-        {
+        json_object_foreach (p->environment, name, value) {
                 inventory_add_embedded_paths(found, json_string_value(value), json_string_length(value));
         }
         for (size_t i = 0; i < json_array_size(p->argv); i++) {
                 const char *word = string_at(p->argv, i),
                            *path = word[0] == '/' ? word : PATH_FORMAT("%s/%s", directory, word);
-                auto_free char *code = NULL;
+                auto_free char *code = nullptr;
                 inventory_add_embedded_paths(found, word, strlen(word));
                 if (is_generic(p, path) || !inventory_is_local(in, path) || !inspect_stat(in, path, &st) ||
                     !S_ISREG(st.st_mode) || st.st_size > CODE_SIZE_MAX)
@@ -267,15 +259,14 @@ json_t *inventory_describe_packages(const struct inspection *in, const struct pr
         json_t *packages = inventory_list_needed_packages(p, p->paths), *unused;
         const char *name;
 
-        json_object_foreach(packages, name, unused)
-        {
+        json_object_foreach (packages, name, unused) {
                 bool is_own = json_object_get(p->packages, name);
                 json_object_set_new(
                         packages, name,
                         json_pack("{s:b, s:s, s:s, s:O*, s:o*}", "is_own", is_own, "version",
                                   packages_get_version(name), "state", packages_get_state(name), "damaged",
                                   packages_list_damage(name, json_object_get(in->request, "provided")),
-                                  "changed", is_own ? packages_list_changed_configuration(name) : NULL));
+                                  "changed", is_own ? packages_list_changed_configuration(name) : nullptr));
         }
         return packages;
 }

@@ -18,8 +18,8 @@ static bool can_be_in_volume(const char *path)
 {
         struct statx st;
         glob_t found = {0};
-        bool has_drbd = glob("{/sys/module/drbd,/lib/modules/*/kernel/drivers/block/drbd}", GLOB_BRACE, NULL,
-                             &found) == 0;
+        bool has_drbd = glob("{/sys/module/drbd,/lib/modules/*/kernel/drivers/block/drbd}", GLOB_BRACE,
+                             nullptr, &found) == 0;
 
         globfree(&found);
         return has_drbd && access("/run/systemd/container", F_OK) == -1 &&
@@ -48,7 +48,7 @@ static json_t *recommend_resource(const struct inspection *in, const struct prog
 static json_t *format_remedy(const struct inspection *in, const struct program *p, const char *path,
                              const json_t *directory)
 {
-        json_auto_t *quoted = path[strspn(path, PLAIN_CHARACTERS)] ? json_string(path) : NULL;
+        json_auto_t *quoted = path[strspn(path, PLAIN_CHARACTERS)] ? json_string(path) : nullptr;
         char word[PATH_MAX] = "";
 
         if (quoted)
@@ -67,8 +67,9 @@ static bool is_reported_for_another(const struct program *p, const char *path, c
                                     size_t count)
 {
         for (const struct program *other = programs; other < programs + count; other++) {
-                const char *found =
-                        other->group == p->group ? inventory_find_enclosing(other->directories, path) : NULL;
+                const char *found = other->group == p->group
+                                            ? inventory_find_enclosing(other->directories, path)
+                                            : nullptr;
                 if (found &&
                     json_has_string(json_object_get(other->directories, found), "content", "state") &&
                     (other < p || strcmp(found, path) != 0))
@@ -100,8 +101,7 @@ void inventory_report_state(struct inspection *in, const struct program *program
         for (const struct program *p = programs; p < programs + count; p++) {
                 if (json_array_size(json_object_get(p->group, "nodes")) == 1)
                         continue;
-                json_object_foreach(p->directories, path, directory)
-                {
+                json_object_foreach (p->directories, path, directory) {
                         if (json_has_string(directory, "content", "state") &&
                             !is_reported_for_another(p, path, programs, count))
                                 report_directory(in, p, path, directory);

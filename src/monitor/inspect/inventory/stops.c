@@ -58,8 +58,7 @@ static bool has_journal(const struct program *p, const char *directory)
         const char *path;
         json_t *is_data;
 
-        json_object_foreach(p->open_files, path, is_data)
-        {
+        json_object_foreach (p->open_files, path, is_data) {
                 if (json_is_true(is_data) && path_is_within(path, directory) &&
                     !inventory_is_transient_name(basename(path)))
                         return true;
@@ -73,8 +72,7 @@ static const char *find_directory_saved_at_stop(const struct inspection *in, con
         const char *path;
         json_t *group;
 
-        json_object_foreach(in->replicated, path, group)
-        {
+        json_object_foreach (in->replicated, path, group) {
                 struct writes w = {p, json_get_integer(stop, "began_us"), json_get_integer(stop, "ended_us"),
                                    .entries_left = ENTRIES_MAX};
                 if (!json_equal(group, json_object_get(p->group, "name")) || has_journal(p, path))
@@ -121,8 +119,7 @@ void inventory_report_late_writes(struct inspection *in, const struct program *p
         const char *node, *key = PATH_FORMAT("%s %s", json_get_string(p->group, "name"), p->object);
 
         merge_record(record, json_object_get(p->settings, "stop"));
-        json_object_foreach(in->peers, node, peer)
-        {
+        json_object_foreach (in->peers, node, peer) {
                 merge_record(
                         record,
                         json_object_get(json_object_get(json_object_get(peer, "description"), "stops"), key));

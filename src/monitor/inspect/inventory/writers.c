@@ -91,7 +91,7 @@ static json_int_t find_cgroup_of_file(const char *path, uint64_t size)
 {
         auto_close int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOATIME | O_CLOEXEC);
         off_t offset = (off_t)(size - 1) / getpagesize() * getpagesize();
-        void *page = mmap(NULL, 1, PROT_READ, MAP_SHARED, fd, offset);
+        void *page = mmap(nullptr, 1, PROT_READ, MAP_SHARED, fd, offset);
         unsigned char is_cached = 0;
         json_int_t cgroup = 0;
 

@@ -117,7 +117,7 @@ static __always_inline bool is_address_blocked(struct __sk_buff *skb, const stru
                 return false;
         if (does_mode_block(skb, e, direction, packet_class))
                 return true;
-        struct gate_handover *h = e->has_handover ? bpf_map_lookup_elem(&gate_handovers, key) : NULL;
+        struct gate_handover *h = e->has_handover ? bpf_map_lookup_elem(&gate_handovers, key) : nullptr;
         if (!h)
                 return e->mode == GATE_KEEPING;
         if (e->mode == GATE_KEEPING)

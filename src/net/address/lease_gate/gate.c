@@ -31,7 +31,7 @@
 /* The compiled form of gate.bpf.c. ccache 4.7 does not track embedded files; the word __TIME__ makes it compare the
  * preprocessed source instead. */
 static alignas(8) const unsigned char object_file[] = {
-#embed <gate.bpf>
+#embed "gate.bpf"
 };
 
 struct lease_gate {
@@ -98,7 +98,7 @@ static bool is_marked_removed(const struct gate_entry *e)
  * such leftover entries can have filled the map. Returns 0, or -E2BIG if nothing could be deleted. */
 static int evict_removed_entries(int map)
 {
-        struct gate_key keys[GATE_ADDRESSES_MAX], *before = NULL;
+        struct gate_key keys[GATE_ADDRESSES_MAX], *before = nullptr;
         struct gate_entry entry;
         size_t count = 0, removed = 0;
 
@@ -250,8 +250,8 @@ static int run_test_packet(struct lease_gate *g, const struct ip *ip, bool *ret_
         struct {
                 struct ethhdr ethernet;
                 struct iphdr ip;
-        } __attribute__((packed))
-        frame = {.ethernet.h_proto = htons(ETH_P_IP), .ip = {.ihl = 5, .version = 4}};
+        }
+        __attribute__((packed)) frame = {.ethernet.h_proto = htons(ETH_P_IP), .ip = {.ihl = 5, .version = 4}};
 
         memcpy(&frame.ip.daddr, ip->bytes, sizeof(frame.ip.daddr));
         return lease_gate_test_frame(g, GATE_INGRESS, &frame, sizeof(frame), ret_dropped);
@@ -309,8 +309,8 @@ static int find_programs_and_maps(struct lease_gate *g)
                 return -ENOENT;
         g->program[GATE_INGRESS] = bpf_program__fd(in);
         g->program[GATE_EGRESS] = bpf_program__fd(out);
-        void *shared =
-                mmap(NULL, sizeof(*g->shared), PROT_READ | PROT_WRITE, MAP_SHARED, bpf_map__fd(globals), 0);
+        void *shared = mmap(nullptr, sizeof(*g->shared), PROT_READ | PROT_WRITE, MAP_SHARED,
+                            bpf_map__fd(globals), 0);
         if (shared == MAP_FAILED)
                 return -errno;
         g->shared = shared;
@@ -425,7 +425,7 @@ static int open_address_map(uint32_t program_id)
 int lease_gate_for_each_leftover_ip(uint32_t instance, struct netlink *n, unsigned ifindex,
                                     lease_gate_address_fn *on_found, void *user)
 {
-        struct gate_key key, *before = NULL;
+        struct gate_key key, *before = nullptr;
         struct gate_entry entry;
         uint32_t id;
 

@@ -28,7 +28,7 @@ struct lease_gate;
  * blocks traffic after the deadline. `instance` distinguishes this havend from others. Returns 0, or a
  * negative errno with a message in `reason`. */
 [[nodiscard]] int lease_gate_new(uint32_t instance, struct lease_gate **ret_gate,
-                   char reason[static LEASE_GATE_ERROR_SIZE]);
+                                 char reason[static LEASE_GATE_ERROR_SIZE]);
 /* Frees `g`, which may be NULL. Attached programs stay in the kernel. */
 void lease_gate_free(struct lease_gate *g);
 
@@ -36,15 +36,16 @@ void lease_gate_free(struct lease_gate *g);
 void lease_gate_set_expiry(struct lease_gate *g, instant end);
 /* Registers an address in the eBPF lease filter. With `leased`, its traffic passes until the lease expires;
  * otherwise it is blocked immediately. Returns 0 or a negative errno. */
-[[nodiscard]] int lease_gate_add_address(struct lease_gate *g, const struct ip *ip, uint8_t prefix, bool leased);
+[[nodiscard]] int lease_gate_add_address(struct lease_gate *g, const struct ip *ip, uint8_t prefix,
+                                         bool leased);
 /* Lets only the established TCP connections of the address pass, until the lease expires or `until` is reached
  * (keep.bpf.h). `own` is this node's address on the interface. Returns 0 or a negative errno. */
-[[nodiscard]] int lease_gate_keep_connections(struct lease_gate *g, const struct ip *ip, uint8_t prefix, unsigned ifindex,
-                                const struct ip *own, instant until);
+[[nodiscard]] int lease_gate_keep_connections(struct lease_gate *g, const struct ip *ip, uint8_t prefix,
+                                              unsigned ifindex, const struct ip *own, instant until);
 /* Sets the nodes to which the segments of unknown connections are sent while the address is leased. Only the
  * first GATE_KEEPERS_MAX are used. Returns 0 or a negative errno. */
 [[nodiscard]] int lease_gate_set_keepers(struct lease_gate *g, const struct ip *ip, unsigned ifindex,
-                           const struct mac *keeper, size_t count);
+                                         const struct mac *keeper, size_t count);
 /* Returns true if a packet for the kept address has arrived from `owner` since the first call with that owner. */
 bool lease_gate_has_copy_arrived(struct lease_gate *g, const struct ip *ip, struct mac owner);
 /* lease_gate_mark_removed() records that the address has been removed from the kernel. For
@@ -65,8 +66,8 @@ void lease_gate_mark_real_server(struct lease_gate *g, const struct ip *ip);
 void lease_gate_remove_mac(struct lease_gate *g, unsigned ifindex, struct mac mac);
 
 /* Tests whether an Ethernet frame would be dropped now. Returns 0 or a negative errno. */
-[[nodiscard]] int lease_gate_test_frame(struct lease_gate *g, enum gate_direction direction, const void *frame, size_t size,
-                          bool *ret_dropped);
+[[nodiscard]] int lease_gate_test_frame(struct lease_gate *g, enum gate_direction direction,
+                                        const void *frame, size_t size, bool *ret_dropped);
 
 /* Returns the descriptors of the eBPF programs by direction. They remain valid as long as `g` exists. */
 const int *lease_gate_program_fds(const struct lease_gate *g);

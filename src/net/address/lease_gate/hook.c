@@ -19,8 +19,8 @@
 #define CLSACT_FOREIGN 0U
 #define CLSACT_OWNED   1U
 
-static const char *const program_names[GATE_DIRECTIONS] = {
-        [GATE_INGRESS] = "haven_gate_in", [GATE_EGRESS] = "haven_gate_out"};
+static const char *const program_names[GATE_DIRECTIONS] = {[GATE_INGRESS] = "haven_gate_in",
+                                                           [GATE_EGRESS] = "haven_gate_out"};
 
 static uint32_t tc_parent_for_direction(enum gate_direction direction)
 {
@@ -53,7 +53,7 @@ static int clsact_request(struct netlink *n, uint16_t type, uint16_t flags, unsi
         struct nlmsghdr *request = begin_tc_request(n, buffer, type, flags, &place);
 
         mnl_attr_put_strz(request, TCA_KIND, "clsact");
-        return netlink_transact(n, request, NULL, NULL);
+        return netlink_transact(n, request, nullptr, nullptr);
 }
 
 static struct tcmsg make_filter_tcmsg(unsigned ifindex, enum gate_direction direction, uint32_t handle)
@@ -77,7 +77,7 @@ static int set_tc_filter(struct netlink *n, unsigned ifindex, enum gate_directio
         mnl_attr_put_strz(request, TCA_BPF_NAME, program_names[direction]);
         mnl_attr_put_u32(request, TCA_BPF_FLAGS, TCA_BPF_FLAG_ACT_DIRECT);
         mnl_attr_nest_end(request, options);
-        return netlink_transact(n, request, NULL, NULL);
+        return netlink_transact(n, request, nullptr, nullptr);
 }
 
 static int parse_filter_program_id(const struct nlmsghdr *message, void *user)
@@ -87,12 +87,10 @@ static int parse_filter_program_id(const struct nlmsghdr *message, void *user)
 
         if (message->nlmsg_type != RTM_NEWTFILTER)
                 return MNL_CB_OK;
-        mnl_attr_for_each(attribute, message, sizeof(struct tcmsg))
-        {
+        mnl_attr_for_each (attribute, message, sizeof(struct tcmsg)) {
                 if (mnl_attr_get_type(attribute) != TCA_OPTIONS)
                         continue;
-                mnl_attr_for_each_nested(option, attribute)
-                {
+                mnl_attr_for_each_nested (option, attribute) {
                         if (mnl_attr_get_type(option) == TCA_BPF_ID &&
                             mnl_attr_validate(option, MNL_TYPE_U32) == 0)
                                 *id = mnl_attr_get_u32(option);
@@ -248,7 +246,7 @@ int gate_hook_detach_clsact(struct netlink *n, unsigned ifindex, uint32_t instan
                         was_there = true;
                         struct nlmsghdr *request = begin_tc_request(n, buffer, RTM_DELTFILTER, 0, &place);
                         mnl_attr_put_strz(request, TCA_KIND, "bpf");
-                        int r = netlink_transact(n, request, NULL, NULL);
+                        int r = netlink_transact(n, request, nullptr, nullptr);
                         if (r < 0)
                                 result = r;
                 }

@@ -16,12 +16,12 @@ enum gate_direction { GATE_INGRESS, GATE_EGRESS, GATE_DIRECTIONS };
  * this havend instance attached there before. Returns 0 or a negative errno. -EMEDIUMTYPE means that the
  * interface has the older "ingress" qdisc instead of clsact, which has no egress hook. */
 [[nodiscard]] int gate_hook_attach_clsact(struct netlink *n, unsigned ifindex, uint32_t instance,
-                            const int program[static GATE_DIRECTIONS]);
+                                          const int program[static GATE_DIRECTIONS]);
 /* Atomically replaces the lease filter programs that this havend instance attached to the interface earlier,
  * whether through clsact or TCX. Returns 1 if both ingress and egress have such a program, 0 if not, or a
  * negative errno. */
 [[nodiscard]] int gate_hook_replace(struct netlink *n, unsigned ifindex, uint32_t instance,
-                      const int program[static GATE_DIRECTIONS]);
+                                    const int program[static GATE_DIRECTIONS]);
 /* Detaches the lease filter's ingress and egress programs from the clsact qdisc. Also removes the qdisc if
  * haven created it and it has no other filters. Returns 0, even if nothing was attached, or a negative
  * errno. */

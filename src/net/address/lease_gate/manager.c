@@ -93,7 +93,7 @@ static bool attach_at_startup(struct vip_manager *manager, struct net_interface 
 static void send_interfaces_to_worker(struct vip_manager *manager)
 {
         struct gate_interface_list *list =
-                manager->gate_worker ? gate_interface_list_new(manager->interfaces.link_count) : NULL;
+                manager->gate_worker ? gate_interface_list_new(manager->interfaces.link_count) : nullptr;
 
         if (!list)
                 return;
@@ -112,7 +112,7 @@ static void send_interfaces_to_worker(struct vip_manager *manager)
 
 static void update_gate_fully_attached(struct vip_manager *manager)
 {
-        bool complete = manager->gate != NULL;
+        bool complete = manager->gate != nullptr;
 
         for (size_t i = 0; complete && i < manager->interfaces.link_count; i++)
                 complete = manager->interfaces.links[i].hook_error == 0;
@@ -125,7 +125,7 @@ static void update_gate_fully_attached(struct vip_manager *manager)
 static void collect_attach_results(struct vip_manager *manager)
 {
         struct gate_interface_list *list =
-                manager->gate_worker ? gate_worker_take_results(manager->gate_worker) : NULL;
+                manager->gate_worker ? gate_worker_take_results(manager->gate_worker) : nullptr;
 
         if (!list)
                 return;
@@ -197,7 +197,7 @@ int vip_gate_exclude_interfaces(struct vip_manager *manager, char *const *patter
 static void stop_attach_thread(struct vip_manager *manager)
 {
         gate_worker_free(manager->gate_worker);
-        manager->gate_worker = NULL;
+        manager->gate_worker = nullptr;
         manager->tcx_only = false;
         manager->bypassed_ifindex = 0;
 }
@@ -285,7 +285,7 @@ static void unload_gate(struct vip_manager *manager)
         vip_end_all_keeping(manager);
         stop_attach_thread(manager);
         lease_gate_free(manager->gate);
-        manager->gate = NULL;
+        manager->gate = nullptr;
         update_gate_fully_attached(manager);
 }
 

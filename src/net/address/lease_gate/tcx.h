@@ -19,7 +19,8 @@ struct tcx_list {
 
 /* Lists the attached programs. Returns 0, even if there are none, or a negative errno. -EINVAL means that the
  * kernel has no TCX. */
-[[nodiscard]] int tcx_list_programs(unsigned ifindex, enum gate_direction direction, struct tcx_list *ret_list);
+[[nodiscard]] int tcx_list_programs(unsigned ifindex, enum gate_direction direction,
+                                    struct tcx_list *ret_list);
 int tcx_attach_first(unsigned ifindex, enum gate_direction direction, int program);
 int tcx_detach(unsigned ifindex, enum gate_direction direction, int program);
 int tcx_replace(unsigned ifindex, enum gate_direction direction, int old, int program);

@@ -53,7 +53,7 @@ struct gate_interface_list *gate_interface_list_new(size_t count)
 
 static void publish_results(struct gate_worker *g)
 {
-        struct gate_interface_list *copy = g->unpublished ? gate_interface_list_new(g->list->count) : NULL;
+        struct gate_interface_list *copy = g->unpublished ? gate_interface_list_new(g->list->count) : nullptr;
 
         if (!copy)
                 return;
@@ -184,7 +184,7 @@ static void *worker_thread_main(void *user)
         eventfd_t count;
 
         while (!atomic_load(&g->stop)) {
-                struct gate_interface_list *fresh = atomic_exchange(&g->next_list, NULL);
+                struct gate_interface_list *fresh = atomic_exchange(&g->next_list, nullptr);
                 if (fresh) {
                         free(g->list);
                         g->list = fresh;
@@ -195,7 +195,7 @@ static void *worker_thread_main(void *user)
                 if (poll(&wake, 1, g->no_tcx || g->program[GATE_INGRESS] < 0 ? -1 : POLL_INTERVAL_MS) > 0)
                         eventfd_read(g->wake, &count);
         }
-        return NULL;
+        return nullptr;
 }
 
 static void destroy_worker(struct gate_worker *g)
@@ -232,7 +232,7 @@ int gate_worker_new(uint32_t instance, const int program[static GATE_DIRECTIONS]
                         g->id[direction] = tcx_program_id(g->program[direction]);
         }
         if (r == 0)
-                r = -pthread_create(&g->thread, NULL, worker_thread_main, g);
+                r = -pthread_create(&g->thread, nullptr, worker_thread_main, g);
         if (r < 0) {
                 destroy_worker(g);
                 return r;
@@ -247,7 +247,7 @@ void gate_worker_free(struct gate_worker *g)
                 return;
         atomic_store(&g->stop, true);
         eventfd_write(g->wake, 1);
-        pthread_join(g->thread, NULL);
+        pthread_join(g->thread, nullptr);
         destroy_worker(g);
 }
 
@@ -261,5 +261,5 @@ void gate_worker_set_interfaces(struct gate_worker *g, struct gate_interface_lis
 
 struct gate_interface_list *gate_worker_take_results(struct gate_worker *g)
 {
-        return atomic_exchange(&g->results, NULL);
+        return atomic_exchange(&g->results, nullptr);
 }

@@ -14,7 +14,7 @@ struct gate_worker;
  * -1 if the thread is only to detach the filter. Without `tcx_only`, the filter stays in clsact, and is added
  * to TCX only where other software uses TCX. Returns 0 or a negative errno. */
 [[nodiscard]] int gate_worker_new(uint32_t instance, const int program[static GATE_DIRECTIONS], bool tcx_only,
-                    struct gate_worker **ret_worker);
+                                  struct gate_worker **ret_worker);
 /* Stops the thread, and waits until it has finished with its current interface. Attached programs stay in the
  * kernel. Accepts NULL. */
 void gate_worker_free(struct gate_worker *g);

@@ -178,7 +178,7 @@ int neighbor_send_duplicate_probe(struct neighbor_endpoint *endpoint, bool early
 {
         if (endpoint->ip.family == AF_INET6)
                 neighbor_listener_join_multicast(&endpoint->subscription, early);
-        return neighbor_send_mac_request(endpoint->send_socket, endpoint->ifindex, endpoint->own_mac, NULL,
+        return neighbor_send_mac_request(endpoint->send_socket, endpoint->ifindex, endpoint->own_mac, nullptr,
                                          &endpoint->ip);
 }
 

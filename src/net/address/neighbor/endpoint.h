@@ -38,8 +38,9 @@ struct neighbor_listener;
  * the shared sending socket. `all` points to the process's list of receiving sockets, which starts as NULL.
  * Both must outlive the endpoint. Returns 0 or a negative errno. */
 [[nodiscard]] int neighbor_endpoint_new(uv_loop_t *loop, int sender, struct neighbor_listener **all,
-                          const struct neighbor_interface *place, const struct ip *ip,
-                          neighbor_event_fn *on_heard, void *user, struct neighbor_endpoint **ret_endpoint);
+                                        const struct neighbor_interface *place, const struct ip *ip,
+                                        neighbor_event_fn *on_heard, void *user,
+                                        struct neighbor_endpoint **ret_endpoint);
 /* Frees the endpoint, after which `on_heard` is not called again. Accepts NULL. */
 void neighbor_endpoint_free(struct neighbor_endpoint *endpoint);
 

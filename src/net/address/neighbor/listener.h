@@ -29,8 +29,8 @@ struct neighbor_subscription {
 
 /* Subscribes `sub`, initially with NEIGHBOR_LISTEN_NONE. `all` is the process's list of sockets; a socket for
  * this interface and family is added if necessary. Returns 0 or a negative errno. */
-[[nodiscard]] int neighbor_listener_subscribe(uv_loop_t *loop, struct neighbor_listener **all, unsigned ifindex,
-                                struct neighbor_subscription *sub);
+[[nodiscard]] int neighbor_listener_subscribe(uv_loop_t *loop, struct neighbor_listener **all,
+                                              unsigned ifindex, struct neighbor_subscription *sub);
 void neighbor_listener_unsubscribe(struct neighbor_subscription *sub);
 void neighbor_listener_set_mode(struct neighbor_subscription *sub, enum neighbor_listen_mode mode);
 /* For IPv6, joins the solicited-node multicast group of the address, so that this node receives the probes of

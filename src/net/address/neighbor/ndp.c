@@ -136,7 +136,7 @@ static int decode_options(struct reader *r, struct ndp_message *ndp)
         while (reader_remaining(r) > 0) {
                 uint8_t option = reader_get_u8(r);
                 size_t size = (size_t)reader_get_u8(r) * 8;
-                const uint8_t *value = size > 0 ? reader_get_bytes(r, size - 2) : NULL;
+                const uint8_t *value = size > 0 ? reader_get_bytes(r, size - 2) : nullptr;
                 if (!value)
                         return -EBADMSG;
                 if (option == (uint8_t)mac_option && size == 8) {

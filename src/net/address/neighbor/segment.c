@@ -52,7 +52,7 @@ struct neighbor_query *segment_find_query(struct network_segment *s, const struc
         for (size_t i = 0; i < s->count; i++)
                 if (ip_equal(&s->query[i].ip, ip))
                         return &s->query[i];
-        return NULL;
+        return nullptr;
 }
 
 bool segment_add_query(struct network_segment *s, const struct ip *ip, bool anonymous)
@@ -70,7 +70,7 @@ static const struct local_address *select_source_address(const struct network_se
                                                          struct vip_manager *manager, const struct ip *target)
 {
         const struct address_table *all = &manager->interfaces.addresses;
-        const struct local_address *other = NULL;
+        const struct local_address *other = nullptr;
 
         for (size_t i = 0; i < all->count; i++) {
                 const struct local_address *a = &all->list[i];
@@ -98,7 +98,7 @@ static void send_query(const struct network_segment *s, struct vip_manager *mana
          * Both forms are needed: some routers ignore a request from outside their network, and others ignore
          * one without a source. */
         if (q->may_omit_source && (!source || !ip_same_network(&source->ip, &q->ip, source->prefix)))
-                neighbor_send_mac_request(manager->sender, s->ifindex, own, NULL, &q->ip);
+                neighbor_send_mac_request(manager->sender, s->ifindex, own, nullptr, &q->ip);
 }
 
 static int listen_for_replies(struct network_segment *s)

@@ -46,4 +46,4 @@ uint32_t socket_filter_address_key(const struct ip *ip);
  * ask for or are sent to an address in `asking`. `claimed` must include `asking`. The packets on `fd` must
  * begin with the ARP header (AF_INET) or the ICMPv6 header. Returns 0 or a negative errno. */
 [[nodiscard]] int socket_filter_attach(int fd, sa_family_t family, const struct filter_address_set *claimed,
-                         const struct filter_address_set *asking);
+                                       const struct filter_address_set *asking);

@@ -25,8 +25,7 @@ static int collect_unresolved_neighbor(const struct nlmsghdr *message, void *use
             head->ndm_state != NUD_INCOMPLETE || head->ndm_flags & ~NTF_ROUTER ||
             (head->ndm_family != AF_INET && head->ndm_family != AF_INET6))
                 return MNL_CB_OK;
-        mnl_attr_for_each(attribute, message, sizeof(*head))
-        {
+        mnl_attr_for_each (attribute, message, sizeof(*head)) {
                 struct ip ip = {.family = head->ndm_family};
                 if (mnl_attr_get_type(attribute) != NDA_DST ||
                     mnl_attr_get_payload_len(attribute) != ip_size(&ip) ||
@@ -49,7 +48,7 @@ static int update_neighbor_entry(struct netlink *n, unsigned ifindex, const stru
                                .ndm_state = NUD_NONE,
                                .ndm_flags = flags};
         mnl_attr_put(request, NDA_DST, ip_size(ip), ip->bytes);
-        return netlink_transact(n, request, NULL, NULL);
+        return netlink_transact(n, request, nullptr, nullptr);
 }
 
 /* Restarts the kernel's unanswered neighbor lookups on one interface. Errors are ignored, because the kernel

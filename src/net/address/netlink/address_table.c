@@ -45,7 +45,7 @@ static int grow_table(struct address_table *table)
 {
         size_t capacity = table->capacity ? 2 * table->capacity : INITIAL_CAPACITY;
         uint32_t *bucket = calloc(capacity, sizeof(*bucket));
-        struct local_address *list = bucket ? reallocarray(table->list, capacity, sizeof(*list)) : NULL;
+        struct local_address *list = bucket ? reallocarray(table->list, capacity, sizeof(*list)) : nullptr;
 
         if (!list) {
                 free(bucket);
@@ -64,11 +64,11 @@ struct local_address *address_table_find(const struct address_table *table, cons
                                          const struct local_address *after)
 {
         if (table->capacity == 0)
-                return NULL;
+                return nullptr;
         for (uint32_t at = after ? after->next : *hash_bucket(table, ip); at; at = table->list[at - 1].next)
                 if (ip_equal(&table->list[at - 1].ip, ip))
                         return &table->list[at - 1];
-        return NULL;
+        return nullptr;
 }
 
 int address_table_add(struct address_table *table, const struct local_address *a)

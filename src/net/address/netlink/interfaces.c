@@ -29,7 +29,7 @@ struct net_interface *interfaces_by_index(const struct interfaces *all, unsigned
         for (size_t i = 0; i < all->link_count; i++)
                 if (all->links[i].index == index)
                         return &all->links[i];
-        return NULL;
+        return nullptr;
 }
 
 /* Finds or creates the entry of an interface. Returns NULL if memory runs out. */
@@ -40,7 +40,7 @@ static struct net_interface *link_find_or_add(struct interfaces *all, unsigned i
         if (known)
                 return known;
         if (!ARRAY_RESERVE(all->links, all->link_capacity, all->link_count + 1))
-                return NULL;
+                return nullptr;
         known = &all->links[all->link_count++];
         *known = (struct net_interface){.index = index, .operstate = OPERSTATE_UNKNOWN};
         return known;
@@ -78,8 +78,7 @@ static void read_alt_names(struct net_interface *link, const struct nlattr *list
         const struct nlattr *attribute;
         size_t count = 0;
 
-        mnl_attr_for_each_nested(attribute, list)
-        {
+        mnl_attr_for_each_nested (attribute, list) {
                 const char *name = mnl_attr_get_payload(attribute);
                 if (mnl_attr_get_type(attribute) != IFLA_ALT_IFNAME || count == LINK_ALT_NAMES_MAX ||
                     !memchr(name, '\0', mnl_attr_get_payload_len(attribute)) || strlen(name) >= IFNAMSIZ)
@@ -92,8 +91,7 @@ static void read_link_info(struct net_interface *link, const struct nlattr *info
 {
         const struct nlattr *attribute;
 
-        mnl_attr_for_each_nested(attribute, info)
-        {
+        mnl_attr_for_each_nested (attribute, info) {
                 if (mnl_attr_validate(attribute, MNL_TYPE_NUL_STRING) != 0)
                         continue;
                 if (mnl_attr_get_type(attribute) == IFLA_INFO_KIND)
@@ -123,10 +121,9 @@ static int apply_link_message(struct interfaces *all, const struct nlmsghdr *mes
         const struct net_interface before = *link;
         /* The list of alternative names is applied after the loop, because kernels differ in the order of the
          * attributes. */
-        const struct nlattr *other_names = NULL, *kinds = NULL;
+        const struct nlattr *other_names = nullptr, *kinds = nullptr;
         bool complete = false;
-        mnl_attr_for_each(attribute, message, sizeof(*head))
-        {
+        mnl_attr_for_each (attribute, message, sizeof(*head)) {
                 size_t size = mnl_attr_get_payload_len(attribute);
                 const void *value = mnl_attr_get_payload(attribute);
 
@@ -177,12 +174,12 @@ static int apply_link_message(struct interfaces *all, const struct nlmsghdr *mes
 struct local_address *interfaces_find_address(const struct interfaces *all, unsigned ifindex,
                                               const struct ip *ip, uint8_t prefix)
 {
-        struct local_address *a = NULL;
+        struct local_address *a = nullptr;
 
-        while ((a = address_table_find(&all->addresses, ip, a)) != NULL)
+        while ((a = address_table_find(&all->addresses, ip, a)) != nullptr)
                 if (a->ifindex == ifindex && a->prefix == prefix)
                         return a;
-        return NULL;
+        return nullptr;
 }
 
 int interfaces_record_address(struct interfaces *all, const struct local_address *a, bool there)
@@ -216,8 +213,7 @@ static int apply_address_message(struct interfaces *all, const struct nlmsghdr *
                 return 0;
         struct local_address address = {
                 .ifindex = head->ifa_index, .ip.family = head->ifa_family, .prefix = head->ifa_prefixlen};
-        mnl_attr_for_each(attribute, message, sizeof(*head))
-        {
+        mnl_attr_for_each (attribute, message, sizeof(*head)) {
                 /* On point-to-point links, IFA_ADDRESS is the peer. IFA_LOCAL is always the local address. */
                 uint16_t type = mnl_attr_get_type(attribute);
                 if (type == IFA_FLAGS && mnl_attr_validate(attribute, MNL_TYPE_U32) == 0)
@@ -283,21 +279,21 @@ const struct net_interface *interfaces_by_name(const struct interfaces *all, con
                 for (size_t n = 0; n < LINK_ALT_NAMES_MAX && all->links[i].alt_name[n][0] != '\0'; n++)
                         if (strcmp(all->links[i].alt_name[n], name) == 0)
                                 return &all->links[i];
-        return NULL;
+        return nullptr;
 }
 
 const struct net_interface *interfaces_by_address(const struct interfaces *all, const struct ip *ip)
 {
-        const struct local_address *a = address_table_find(&all->addresses, ip, NULL);
+        const struct local_address *a = address_table_find(&all->addresses, ip, nullptr);
 
-        return a ? interfaces_by_index(all, a->ifindex) : NULL;
+        return a ? interfaces_by_index(all, a->ifindex) : nullptr;
 }
 
 bool interfaces_has_noarp_address(const struct interfaces *all, const struct ip *ip)
 {
-        const struct local_address *a = NULL;
+        const struct local_address *a = nullptr;
 
-        while ((a = address_table_find(&all->addresses, ip, a)) != NULL) {
+        while ((a = address_table_find(&all->addresses, ip, a)) != nullptr) {
                 const struct net_interface *link = interfaces_by_index(all, a->ifindex);
                 if (link && !link->uses_arp)
                         return true;
@@ -307,9 +303,9 @@ bool interfaces_has_noarp_address(const struct interfaces *all, const struct ip 
 
 bool interfaces_has_address(const struct interfaces *all, unsigned ifindex, const struct ip *ip)
 {
-        const struct local_address *a = NULL;
+        const struct local_address *a = nullptr;
 
-        while ((a = address_table_find(&all->addresses, ip, a)) != NULL)
+        while ((a = address_table_find(&all->addresses, ip, a)) != nullptr)
                 if (a->ifindex == ifindex)
                         return true;
         return false;
@@ -338,7 +334,7 @@ bool interfaces_has_other_ip_in_subnet(const struct interfaces *all, unsigned if
 const struct net_interface *interfaces_by_subnet(const struct interfaces *all, const struct ip *ip,
                                                  interfaces_ignore_fn *ignore, void *user)
 {
-        const struct net_interface *best = NULL;
+        const struct net_interface *best = nullptr;
         uint8_t best_prefix = 0;
 
         for (size_t i = 0; i < all->addresses.count; i++) {

@@ -199,5 +199,5 @@ void netlink_monitor_free(struct netlink_monitor *monitor)
         uv_close((uv_handle_t *)&monitor->retry_timer, on_closed);
         if (monitor->socket)
                 mnl_socket_close(monitor->socket);
-        monitor->socket = NULL;
+        monitor->socket = nullptr;
 }

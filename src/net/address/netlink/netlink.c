@@ -46,7 +46,7 @@ void netlink_close(struct netlink *n)
 {
         if (n->socket)
                 mnl_socket_close(n->socket);
-        n->socket = NULL;
+        n->socket = nullptr;
 }
 
 struct nlmsghdr *netlink_begin_request(struct netlink *n, void *buffer, uint16_t type, uint16_t flags)
@@ -175,7 +175,7 @@ int netlink_address_set(struct netlink *n, const struct netlink_address *a)
                          (a->ip.family == AF_INET6 ? IFA_F_NODAD : 0u) |
                                  (a->no_route ? IFA_F_NOPREFIXROUTE : 0u));
         mnl_attr_put(request, IFA_CACHEINFO, sizeof(lifetime), &lifetime);
-        return netlink_transact(n, request, NULL, NULL);
+        return netlink_transact(n, request, nullptr, nullptr);
 }
 
 int netlink_address_remove(struct netlink *n, const struct ip *ip, uint8_t prefix, unsigned ifindex)
@@ -189,7 +189,7 @@ int netlink_address_remove(struct netlink *n, const struct ip *ip, uint8_t prefi
         head->ifa_index = ifindex;
         put_ip(request, IFA_LOCAL, ip);
         put_ip(request, IFA_ADDRESS, ip);
-        return netlink_transact(n, request, NULL, NULL);
+        return netlink_transact(n, request, nullptr, nullptr);
 }
 
 struct message_buffer {
@@ -256,8 +256,7 @@ static int parse_route_next_hop(const struct nlmsghdr *message, void *user)
         const struct rtmsg *head = mnl_nlmsg_get_payload(message);
         const struct nlattr *attribute;
 
-        mnl_attr_for_each(attribute, message, sizeof(*head))
-        {
+        mnl_attr_for_each (attribute, message, sizeof(*head)) {
                 if (mnl_attr_get_type(attribute) == RTA_OIF && head->rtm_type == RTN_UNICAST &&
                     mnl_attr_validate(attribute, MNL_TYPE_U32) == 0)
                         hop->ifindex = mnl_attr_get_u32(attribute);
@@ -343,8 +342,7 @@ static int on_neighbor(const struct nlmsghdr *message, void *user)
         if (message->nlmsg_type != RTM_NEWNEIGH || (unsigned)head->ndm_ifindex != known->ifindex ||
             !(head->ndm_state & usable) || (head->ndm_flags & NTF_PROXY))
                 return MNL_CB_OK;
-        mnl_attr_for_each(attribute, message, sizeof(*head))
-        {
+        mnl_attr_for_each (attribute, message, sizeof(*head)) {
                 struct ip ip = {.family = head->ndm_family};
                 if (mnl_attr_get_type(attribute) != NDA_DST ||
                     mnl_attr_get_payload_len(attribute) != ip_size(&ip))
@@ -412,7 +410,7 @@ static int change_route(struct netlink *n, const struct netlink_route *r, uint16
                 mnl_attr_put_u32(request, RTA_PRIORITY, metric);
         if (ipv6 && type == RTM_NEWROUTE && r->valid_s != NETLINK_INFINITE_LIFETIME)
                 mnl_attr_put_u32(request, RTA_EXPIRES, r->valid_s);
-        return netlink_transact(n, request, NULL, NULL);
+        return netlink_transact(n, request, nullptr, nullptr);
 }
 
 int netlink_route_add(struct netlink *n, const struct netlink_route *r)
@@ -446,7 +444,7 @@ int netlink_route_flush(struct netlink *n, const struct ip *ip)
                 head->rtm_protocol = PROTOCOL_HAVEN;
                 head->rtm_scope = RT_SCOPE_NOWHERE; /* Matches any scope. */
                 put_ip(request, RTA_DST, ip);
-                error = netlink_transact(n, request, NULL, NULL);
+                error = netlink_transact(n, request, nullptr, nullptr);
         } while (error == 0);
         return error == -ESRCH ? 0 : error;
 }
@@ -479,7 +477,7 @@ static int change_rule(struct netlink *n, sa_family_t family, const struct route
                 mnl_attr_put_u32(request, FRA_PRIORITY, rule->priority);
         mnl_attr_put_u32(request, FRA_TABLE, table);
         mnl_attr_put_u8(request, FRA_PROTOCOL, protocol);
-        return netlink_transact(n, request, NULL, NULL);
+        return netlink_transact(n, request, nullptr, nullptr);
 }
 
 static int change_source_rule(struct netlink *n, const struct ip *ip, uint32_t table, uint16_t type)

@@ -85,7 +85,7 @@ static bool fetch_role_credentials(struct cloud_job *j)
         text_format(path, sizeof(path), "iam/security-credentials/%s", role);
         if (!get_metadata(j, path, "the credentials of the IAM role", text, sizeof(text)))
                 return false;
-        json_auto_t *json = json_loads(text, 0, NULL);
+        json_auto_t *json = json_loads(text, 0, nullptr);
         const char *key_id = json_get_string(json, "AccessKeyId"),
                    *key = json_get_string(json, "SecretAccessKey");
         if (!key_id[0] || !key[0])
@@ -152,7 +152,7 @@ static json_t *parse_response(struct cloud_job *j, enum aws_mode mode, const cha
                        action, response->status, code[0] ? code : "invalid response",
                        json_get_string(error, "Message"));
         json_decref(xml);
-        return NULL;
+        return nullptr;
 }
 
 /* Calls an EC2 API action. `parameters` is a query string that begins with '&'. Returns the response (xml.h),
@@ -163,7 +163,7 @@ static json_t *aws_call(struct cloud_job *j, enum aws_mode mode, const char *act
         struct http_response response;
 
         if (!find_region(j) || !find_access_key(j))
-                return NULL;
+                return nullptr;
         if (j->account->url[0])
                 text_format(url, sizeof(url), "%s/", j->account->url);
         else
@@ -176,12 +176,12 @@ static json_t *aws_call(struct cloud_job *j, enum aws_mode mode, const char *act
                                        .body = body,
                                        .content_type = "application/x-www-form-urlencoded",
                                        .header = "X-Amz-Security-Token",
-                                       .header_value = j->session->token[0] ? j->session->token : NULL,
+                                       .header_value = j->session->token[0] ? j->session->token : nullptr,
                                        .signature = signature,
                                        .key_id = j->session->key_id,
                                        .key = j->session->key,
                                        .assigns = mode == AWS_WRITE};
-        return cloud_http_call(j, &request, &response) ? parse_response(j, mode, action, &response) : NULL;
+        return cloud_http_call(j, &request, &response) ? parse_response(j, mode, action, &response) : nullptr;
 }
 
 /* --- Addresses --- */
@@ -207,7 +207,7 @@ static bool call_ec2_action(struct cloud_job *j, enum aws_mode mode, const char 
 {
         json_auto_t *xml = aws_call(j, mode, action, parameters);
 
-        return xml != NULL;
+        return xml != nullptr;
 }
 
 /* Calls a Describe action, and returns the list `name` of its response, or NULL. */
@@ -238,11 +238,11 @@ static json_t *describe_own_interface(struct cloud_job *j)
  * service fails, the word of the API counts. */
 static bool confirm_assignment_in_metadata(struct cloud_job *j)
 {
-        char list[4096], *rest = NULL;
+        char list[4096], *rest = nullptr;
 
         if (!aws_interface_metadata(j, "local-ipv4s", list, sizeof(list)))
                 return cloud_job_tolerate_failure(j) && cloud_job_set_assigned_machine(j, j->cache->own_id);
-        for (const char *line = strtok_r(list, "\r\n", &rest); line; line = strtok_r(NULL, "\r\n", &rest))
+        for (const char *line = strtok_r(list, "\r\n", &rest); line; line = strtok_r(nullptr, "\r\n", &rest))
                 if (cloud_job_matches_address(j, line))
                         return cloud_job_set_location(j, CLOUD_ASSIGNED_HERE, j->cache->own_id);
         return cloud_job_set_location(j, CLOUD_ASSIGNMENT_PENDING, "");
@@ -317,7 +317,7 @@ static bool elastic_ip_read_assignment(struct cloud_job *j)
         text_format(query, sizeof(query), "&PublicIp.1=%s", j->ip);
         json_auto_t *list = find_own_interface(j)
                                     ? call_describe_action(j, "DescribeAddresses", query, "addressesSet")
-                                    : NULL;
+                                    : nullptr;
         const json_t *address = json_array_get(list, 0);
 
         return list &&
@@ -389,7 +389,7 @@ static const json_t *find_route(const struct cloud_job *j, const json_t *tables,
                             ip_parse_prefix(json_get_string(route, name), &ip, &bits) == 0 &&
                             ip_equal(&ip, &j->vip->ip) && bits == 8 * ip_size(&ip))
                                 return route;
-        return NULL;
+        return nullptr;
 }
 
 /* Returns the configured route tables, or NULL. `parameter` is the name under which their IDs are sent. */
@@ -409,7 +409,7 @@ static json_t *describe_route_tables(struct cloud_job *j, const char *prefix, co
 static bool route_read_assignment(struct cloud_job *j)
 {
         const struct cloud_vip *s = j->vip;
-        const char *holder = NULL;
+        const char *holder = nullptr;
 
         if (!find_own_interface(j))
                 return false;

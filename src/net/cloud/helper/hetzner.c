@@ -41,12 +41,12 @@ static __attribute__((format(printf, 4, 5))) json_t *call_api(struct cloud_job *
         if (why) {
                 json_decref(body);
                 cloud_job_fail(j, CLOUD_REFUSED, "the credentials file %s %s", j->account->credentials, why);
-                return NULL;
+                return nullptr;
         }
         text_format(bearer, sizeof(bearer), "Bearer %s", token);
         text_format(url, sizeof(url), "%s%s", j->account->url, path);
         if (!cloud_http_call_json(j, &request, body, &response, &json))
-                return NULL;
+                return nullptr;
         enum cloud_result result = cloud_http_classify_status(response.status);
         if (result == CLOUD_OK && json_is_object(json))
                 return json;
@@ -60,7 +60,7 @@ static __attribute__((format(printf, 4, 5))) json_t *call_api(struct cloud_job *
                        method ? method : "GET", path, response.status, code[0] ? code : "invalid response",
                        json_get_string(error, "message"));
         json_decref(json);
-        return NULL;
+        return nullptr;
 }
 
 /* Formats the numeric member `name` of `object`, or returns "" if there is none. */
@@ -77,7 +77,7 @@ static const char *format_id_member(const json_t *object, const char *name,
 
 static json_int_t parse_id(const char *id)
 {
-        return strtoll(id, NULL, 10);
+        return strtoll(id, nullptr, 10);
 }
 
 static bool find_own_server_id(struct cloud_job *j)
@@ -103,7 +103,7 @@ static bool record_assigned_server(struct cloud_job *j, const char *server)
 static bool record_api_action_status(struct cloud_job *j, json_t *json)
 {
         const json_t *action = json_object_get(json, "action"), *error = json_object_get(action, "error");
-        bool ok = json != NULL;
+        bool ok = json != nullptr;
 
         j->reply.aborted = json_has_string(action, "status", "error");
         if (j->reply.aborted)
@@ -131,7 +131,7 @@ static bool poll_running_api_action(struct cloud_job *j)
                 j->cache->action[0] = '\0';
         if (!j->cache->action[0])
                 return true;
-        json_t *json = call_api(j, NULL, NULL, "/actions/%s", j->cache->action);
+        json_t *json = call_api(j, nullptr, nullptr, "/actions/%s", j->cache->action);
         return json && record_api_action_status(j, json);
 }
 
@@ -145,9 +145,9 @@ static bool search_collection(struct cloud_job *j, const char *collection, match
 {
         json_t *entry;
 
-        *ret_entry = NULL;
+        *ret_entry = nullptr;
         for (int page = 1; page <= PAGES_MAX; page++) {
-                json_auto_t *json = call_api(j, NULL, NULL, "/%s?page=%d&per_page=%d", collection, page,
+                json_auto_t *json = call_api(j, nullptr, nullptr, "/%s?page=%d&per_page=%d", collection, page,
                                              ENTRIES_PER_PAGE);
                 const json_t *list = json_object_get(json, collection);
                 const json_t *pagination = json_object_get(json_object_get(json, "meta"), "pagination");
@@ -184,10 +184,10 @@ static bool floating_ip_covers_address(struct cloud_job *j, const json_t *entry)
 static json_t *get_floating_ip(struct cloud_job *j)
 {
         char id[PROVIDER_ID_SIZE];
-        json_t *entry = NULL;
+        json_t *entry = nullptr;
 
         if (j->cache->address_id[0]) {
-                json_auto_t *json = call_api(j, NULL, NULL, "/floating_ips/%s", j->cache->address_id);
+                json_auto_t *json = call_api(j, nullptr, nullptr, "/floating_ips/%s", j->cache->address_id);
                 entry = json_incref(json_object_get(json, "floating_ip"));
         } else if (search_collection(j, "floating_ips", floating_ip_covers_address, &entry) && !entry) {
                 cloud_job_fail(j, CLOUD_REFUSED,
@@ -196,7 +196,7 @@ static json_t *get_floating_ip(struct cloud_job *j)
         if (cloud_job_store_id(j, j->cache->address_id, format_id_member(entry, "id", id), "floating IP"))
                 return entry;
         json_decref(entry);
-        return NULL;
+        return nullptr;
 }
 
 static bool floating_ip_read_assignment(struct cloud_job *j)
@@ -222,7 +222,7 @@ static bool check_primary_ip(struct cloud_job *j)
 {
         const char *family = strchr(j->ip, ':') ? "ipv6" : "ipv4";
 
-        json_auto_t *json = call_api(j, NULL, NULL, "/servers/%s", j->cache->own_id);
+        json_auto_t *json = call_api(j, nullptr, nullptr, "/servers/%s", j->cache->own_id);
         const json_t *addresses = json_object_get(json_object_get(json, "server"), "public_net");
         return json &&
                (!json_is_null(json_object_get(addresses, family)) ||
@@ -238,7 +238,7 @@ static bool floating_ip_check_assignable(struct cloud_job *j)
                 return false;
         j->cache->has_primary_ip = 1;
         json_auto_t *json = call_api(j, "PUT", json_object(), "/floating_ips/%s", j->cache->address_id);
-        return json != NULL;
+        return json != nullptr;
 }
 
 static bool floating_ip_assign(struct cloud_job *j)
@@ -269,7 +269,7 @@ static json_t *get_alias_ips(const struct cloud_job *j, const json_t *server)
         for (size_t i = 0; (attachment = json_array_get(json_object_get(server, "private_net"), i)); i++)
                 if (strcmp(format_id_member(attachment, "network", id), j->cache->network) == 0)
                         return json_object_get(attachment, "alias_ips");
-        return NULL;
+        return nullptr;
 }
 
 static bool server_has_alias_ip(struct cloud_job *j, const json_t *server)
@@ -290,8 +290,8 @@ static json_t *get_own_server(struct cloud_job *j)
         json_t *attachment;
 
         if (!find_own_server_id(j) || !cloud_job_get_mac(j, mac))
-                return NULL;
-        json_auto_t *json = call_api(j, NULL, NULL, "/servers/%s", j->cache->own_id);
+                return nullptr;
+        json_auto_t *json = call_api(j, nullptr, nullptr, "/servers/%s", j->cache->own_id);
         json_t *server = json_object_get(json, "server");
         for (size_t i = 0; (attachment = json_array_get(json_object_get(server, "private_net"), i)); i++)
                 if (strcasecmp(json_get_string(attachment, "mac_address"), mac) == 0 &&
@@ -300,7 +300,7 @@ static json_t *get_own_server(struct cloud_job *j)
         cloud_job_fail(j, server ? CLOUD_REFUSED : CLOUD_FAILED,
                        "%s is not an interface of this server in a private network of Hetzner Cloud",
                        j->vip->device);
-        return NULL;
+        return nullptr;
 }
 
 /* Returns a bit for the alias IP if the job is to assign it, and otherwise 0. Bit 0 stands for the job's own
@@ -330,7 +330,7 @@ static uint32_t wanted_aliases_of(const struct cloud_job *j, const json_t *serve
 /* Returns the server that has the alias IP, or this server if none has it; NULL after a failure. */
 static json_t *get_alias_server_or_self(struct cloud_job *j)
 {
-        json_t *own = get_own_server(j), *other = NULL;
+        json_t *own = get_own_server(j), *other = nullptr;
 
         j->own_aliases = (unsigned)json_array_size(get_alias_ips(j, own));
         j->missing_aliases = j->companion_count + 1 - (unsigned)__builtin_popcount(wanted_aliases_of(j, own));
@@ -414,8 +414,8 @@ static bool change_alias_ips(struct cloud_job *j, const json_t *server, bool add
 static bool alias_assign(struct cloud_job *j)
 {
         uint32_t moved = (2U << j->companion_count) - 1;
-        json_auto_t *own = get_own_server(j), *other = NULL;
-        bool ok = own != NULL;
+        json_auto_t *own = get_own_server(j), *other = nullptr;
+        bool ok = own != nullptr;
 
         if (ok && wanted_aliases_of(j, own) != moved)
                 ok = search_collection(j, "servers", is_previous_holder, &other) &&

@@ -22,8 +22,8 @@ static struct {
 
 bool cloud_http_init(void)
 {
-        client.curl = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK ? curl_easy_init() : NULL;
-        return client.curl != NULL;
+        client.curl = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK ? curl_easy_init() : nullptr;
+        return client.curl != nullptr;
 }
 
 void cloud_http_cleanup(void)
@@ -35,7 +35,7 @@ void cloud_http_cleanup(void)
 
 static size_t on_body(const char *bytes, size_t one, size_t n, void *user)
 {
-        char *grown = client.size + n <= BODY_SIZE_MAX ? realloc(client.body, client.size + n + 1) : NULL;
+        char *grown = client.size + n <= BODY_SIZE_MAX ? realloc(client.body, client.size + n + 1) : nullptr;
 
         if (!grown)
                 return 0;
@@ -101,7 +101,7 @@ static void set_curl_options(const struct cloud_job *j, const struct http_reques
         curl_easy_setopt(c, CURLOPT_ERRORBUFFER, client.error);
         if (ca.data) {
                 curl_easy_setopt(c, CURLOPT_CAINFO_BLOB, &ca);
-                curl_easy_setopt(c, CURLOPT_CAPATH, (char *)NULL);
+                curl_easy_setopt(c, CURLOPT_CAPATH, (char *)nullptr);
         }
         if (r->body)
                 curl_easy_setopt(c, CURLOPT_POSTFIELDS, r->body);
@@ -143,7 +143,7 @@ static bool perform_request(struct cloud_job *j, const struct http_request *r,
 bool cloud_http_call(struct cloud_job *j, const struct http_request *request,
                      struct http_response *ret_response)
 {
-        struct curl_slist *headers = NULL;
+        struct curl_slist *headers = nullptr;
         bool ok = add_header(j, &headers, "Content-Type", request->content_type) &&
                   add_header(j, &headers, request->header, request->header_value) &&
                   (!request->assigns || cloud_job_ask_permission_to_assign(j));
@@ -197,19 +197,19 @@ bool cloud_http_get_metadata(struct cloud_job *j, struct http_request *request, 
 bool cloud_http_call_json(struct cloud_job *j, struct http_request *request, json_t *body,
                           struct http_response *ret_response, json_t **ret_json)
 {
-        char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
+        char *text = body ? json_dumps(body, JSON_COMPACT) : nullptr;
 
         json_decref(body);
-        *ret_json = NULL;
+        *ret_json = nullptr;
         *ret_response = (struct http_response){.body = "", .subject_token = ""};
         if (request->method && !text)
                 return cloud_job_fail(j, CLOUD_FAILED, "cannot encode the request as JSON");
         request->body = text;
-        request->content_type = text ? "application/json" : NULL;
+        request->content_type = text ? "application/json" : nullptr;
         bool ok = cloud_http_call(j, request, ret_response);
-        request->body = NULL;
+        request->body = nullptr;
         free(text);
         if (ok)
-                *ret_json = json_loadb(ret_response->body, ret_response->size, 0, NULL);
+                *ret_json = json_loadb(ret_response->body, ret_response->size, 0, nullptr);
         return ok;
 }

@@ -33,7 +33,7 @@ static json_t *check_response(struct cloud_job *j, const char *what, long status
                        "OpenStack answered %s with status %ld: %s", what, status,
                        message[0] ? message : "invalid response");
         json_decref(json);
-        return NULL;
+        return nullptr;
 }
 
 /* Copies the URL of a service, and appends `version` unless the URL already ends with it. */
@@ -49,7 +49,7 @@ static void copy_versioned_url(char *to, size_t size, const char *url, const cha
 
 static bool find_network_service(struct cloud_job *j, const json_t *catalog)
 {
-        const char *region = j->account->region, *url = NULL;
+        const char *region = j->account->region, *url = nullptr;
         json_t *service, *endpoint;
         size_t count = 0;
 
@@ -135,26 +135,26 @@ static bool find_token(struct cloud_job *j)
 static json_t *call_network_api(struct cloud_job *j, const char *path, json_t *body)
 {
         char url[HTTP_URL_SIZE], what[PATH_SIZE];
-        struct http_request request = {.method = body ? "PUT" : NULL,
+        struct http_request request = {.method = body ? "PUT" : nullptr,
                                        .url = url,
                                        .header = "X-Auth-Token",
                                        .header_value = j->session->token,
-                                       .assigns = body != NULL};
+                                       .assigns = body != nullptr};
         struct http_response response;
         json_t *json;
 
         text_format(what, sizeof(what), "%s %.*s", body ? "PUT" : "GET", (int)strcspn(path, "?"), path);
         if (!find_token(j))
-                return NULL;
+                return nullptr;
         for (bool renewed = false;; renewed = true) {
                 text_format(url, sizeof(url), "%s%s", j->session->network_url, path);
                 if (!cloud_http_call_json(j, &request, json_incref(body), &response, &json))
-                        return NULL;
+                        return nullptr;
                 if (response.status != 401 || renewed)
                         return check_response(j, what, response.status, json);
                 json_decref(json);
                 if (!log_in(j))
-                        return NULL;
+                        return nullptr;
         }
 }
 
@@ -165,12 +165,12 @@ static json_t *list_collection(struct cloud_job *j, const char *collection, cons
         char path[PATH_SIZE];
 
         text_format(path, sizeof(path), "/%s?%s=%s", collection, attribute, value);
-        json_auto_t *json = call_network_api(j, path, NULL);
+        json_auto_t *json = call_network_api(j, path, nullptr);
         json_t *entries = json_object_get(json, collection);
         if (json_is_array(entries))
                 return json_incref(entries);
         cloud_job_fail(j, CLOUD_FAILED, "OpenStack sent no list of %s", collection);
-        return NULL;
+        return nullptr;
 }
 
 static const char *first_ipv4(const json_t *port)
@@ -181,7 +181,7 @@ static const char *first_ipv4(const json_t *port)
         for (size_t i = 0; (fixed = json_array_get(json_object_get(port, "fixed_ips"), i)); i++)
                 if (ip_parse(json_get_string(fixed, "ip_address"), &ip) == 0 && ip.family == AF_INET)
                         return json_get_string(fixed, "ip_address");
-        return NULL;
+        return nullptr;
 }
 
 /* The subports of a trunk usually have the MAC address of their parent. Returns the port whose fixed address is
@@ -196,7 +196,7 @@ static const json_t *choose_port(const json_t *ports, const char *device)
         text_copy(request.ifr_name, sizeof(request.ifr_name), device);
         auto_close int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
         if (fd == -1)
-                return NULL;
+                return nullptr;
         if (ioctl(fd, SIOCGIFADDR, &request) == 0)
                 (void)ip_from_sockaddr(&request.ifr_addr, &own);
         for (size_t i = 0; i < json_array_size(ports); i++) {
@@ -204,7 +204,7 @@ static const json_t *choose_port(const json_t *ports, const char *device)
                 if (text && ip_parse(text, &fixed) == 0 && ip_equal(&fixed, &own))
                         return json_array_get(ports, i);
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Caches the ID of the Neutron port that corresponds to the address's interface, and the port's fixed IP
@@ -216,7 +216,7 @@ static bool find_own_port(struct cloud_job *j)
         if (j->cache->own_id[0])
                 return true;
         json_auto_t *ports =
-                cloud_job_get_mac(j, mac) ? list_collection(j, "ports", "mac_address", mac) : NULL;
+                cloud_job_get_mac(j, mac) ? list_collection(j, "ports", "mac_address", mac) : nullptr;
         const json_t *port = choose_port(ports, j->vip->device);
         const char *fixed = first_ipv4(port);
         return fixed ? cloud_job_store_id(j, j->cache->network, fixed, "address") &&
@@ -246,7 +246,7 @@ static bool is_routed(struct cloud_job *j, const char *status)
 static bool floating_ip_read_assignment(struct cloud_job *j)
 {
         json_auto_t *entries =
-                find_own_port(j) ? list_collection(j, "floatingips", "floating_ip_address", j->ip) : NULL;
+                find_own_port(j) ? list_collection(j, "floatingips", "floating_ip_address", j->ip) : nullptr;
         const json_t *entry = json_array_get(entries, 0);
         bool ok = cloud_job_matches_address(j, json_get_string(entry, "floating_ip_address"))
                           ? cloud_job_store_id(j, j->cache->address_id, json_get_string(entry, "id"),
@@ -289,7 +289,7 @@ static bool floating_ip_assign(struct cloud_job *j)
         text_format(path, sizeof(path), "/floatingips/%s", j->cache->address_id);
         json_auto_t *body = json_pack("{s{ssss}}", "floatingip", "port_id", j->cache->own_id,
                                       "fixed_ip_address", j->cache->network);
-        json_auto_t *json = body ? call_network_api(j, path, body) : NULL;
+        json_auto_t *json = body ? call_network_api(j, path, body) : nullptr;
         j->reply.accepted = json || cloud_job_fail(j, CLOUD_FAILED, "out of memory");
         return j->reply.accepted;
 }

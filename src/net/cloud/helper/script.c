@@ -32,7 +32,7 @@ struct script_process {
 static int spawn_script(const struct cloud_job *j, const char *action, struct script_process *run)
 {
         char *argv[PROVIDER_COMMAND_SIZE + 3], node[PROVIDER_ID_SIZE + 16], device[32];
-        char *environment[] = {CHILD_PATH_VARIABLE, "LC_ALL=C", node, device, NULL};
+        char *environment[] = {CHILD_PATH_VARIABLE, "LC_ALL=C", node, device, nullptr};
         const char *word = j->account->command;
         size_t n = 0;
 
@@ -40,7 +40,7 @@ static int spawn_script(const struct cloud_job *j, const char *action, struct sc
                 argv[n++] = (char *)word;
         argv[n++] = (char *)action;
         argv[n++] = (char *)j->ip;
-        argv[n] = NULL;
+        argv[n] = nullptr;
         text_format(node, sizeof(node), "HAVEN_NODE=%s", j->account->node);
         text_format(device, sizeof(device), "HAVEN_DEVICE=%s", j->vip->device);
         for (int i = 0; i < 3; i++)

@@ -51,7 +51,7 @@ static void on_element_end(void *user, const char *name)
         if (r->failed)
                 return;
         json_t *value = r->open[r->depth] ? r->open[r->depth] : json_string(r->text);
-        r->open[r->depth--] = NULL;
+        r->open[r->depth--] = nullptr;
         if (r->depth == 0) {
                 r->root = value;
                 return;
@@ -71,10 +71,10 @@ static void on_doctype(void *user, const char *name, const char *system, const c
 
 json_t *cloud_xml_to_json(const char *text, size_t size)
 {
-        struct xml_reader r = {.parser = XML_ParserCreate(NULL)};
+        struct xml_reader r = {.parser = XML_ParserCreate(nullptr)};
 
         if (!r.parser)
-                return NULL;
+                return nullptr;
         XML_SetUserData(r.parser, &r);
         XML_SetElementHandler(r.parser, on_element_start, on_element_end);
         XML_SetCharacterDataHandler(r.parser, on_text);
@@ -86,5 +86,5 @@ json_t *cloud_xml_to_json(const char *text, size_t size)
         if (ok)
                 return r.root;
         json_decref(r.root);
-        return NULL;
+        return nullptr;
 }

@@ -64,7 +64,7 @@ static void on_readable(void *user, int events)
 
         if (!read_output(a)) {
                 loop_watch_free(a->output_watch);
-                a->output_watch = NULL;
+                a->output_watch = nullptr;
         }
 }
 
@@ -117,7 +117,7 @@ static void on_process_exit(void *user, int status)
 {
         struct action *a = user;
 
-        a->child = NULL;
+        a->child = nullptr;
         finish_action(a, status == CHILD_STATUS_UNKNOWN ? -1 : status);
 }
 

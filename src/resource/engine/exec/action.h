@@ -39,8 +39,8 @@ typedef void action_done_fn(void *user, const struct action_result *result);
 
 /* Starts the command. `want` needs to be valid only during the call. Returns 0 or a negative errno. `on_done`
  * is never called before this function has returned. */
-[[nodiscard]] int action_run(uv_loop_t *loop, const struct action_request *want, action_done_fn *on_done, void *user,
-               struct action **ret_action);
+[[nodiscard]] int action_run(uv_loop_t *loop, const struct action_request *want, action_done_fn *on_done,
+                             void *user, struct action **ret_action);
 /* Sends SIGTERM immediately and SIGKILL after ACTION_KILL_GRACE. `on_done` is called when the command has
  * exited. */
 void action_terminate(struct action *a);

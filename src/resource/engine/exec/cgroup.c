@@ -127,7 +127,7 @@ int resource_cgroup_kill(const char *path)
         if (fd != -1)
                 return write(fd, "1", 1) == -1 ? -errno : 0;
         for (int i = 0; i < KILL_PASSES_MAX && liveness_cgroup_is_populated(path); i++)
-                for_each_process(path, kill_pid, NULL);
+                for_each_process(path, kill_pid, nullptr);
         return 0;
 }
 
@@ -142,7 +142,7 @@ const char *resource_cgroup_freeze_blocker(const char *root)
         if (!root[0])
                 return "cgroup version 2 is not mounted, or havend may not create cgroups there";
         return access(PATH_FORMAT("%s/cgroup.freeze", root), F_OK) == 0
-                       ? NULL
+                       ? nullptr
                        : "the kernel has no cgroup freezer, which requires Linux 5.2 or later";
 }
 
@@ -154,7 +154,7 @@ const char *resource_systemd_freeze_blocker(const char *root)
 
         if (statfs("/sys/fs/cgroup", &fs) == -1 || fs.f_type != CGROUP2_SUPER_MAGIC)
                 return "systemd freezes units only with cgroup version 2 (boot option systemd.unified_cgroup_hierarchy=1)";
-        return root[0] ? resource_cgroup_freeze_blocker(root) : NULL;
+        return root[0] ? resource_cgroup_freeze_blocker(root) : nullptr;
 }
 
 struct resource_cgroup_waiter {
@@ -198,7 +198,7 @@ struct resource_cgroup_waiter *resource_cgroup_waiter_new(uv_loop_t *loop, const
         struct resource_cgroup_waiter *w = calloc(1, sizeof(*w));
 
         if (!w)
-                return NULL;
+                return nullptr;
         w->on_empty = on_empty;
         w->user = user;
         w->already_empty_timer = loop_timer_new(loop, on_already_empty, w);
@@ -213,7 +213,7 @@ struct resource_cgroup_waiter *resource_cgroup_waiter_new(uv_loop_t *loop, const
                 loop_timer_set(w->already_empty_timer, SPAN_ZERO);
         if (!w->already_empty_timer || unreadable || (populated && !w->watch)) {
                 resource_cgroup_waiter_free(w);
-                return NULL;
+                return nullptr;
         }
         return w;
 }

@@ -16,8 +16,8 @@ struct executable_check;
 typedef void executable_check_fn(void *user, int error);
 
 /* Starts the check. Returns 0 or a negative errno. */
-[[nodiscard]] int executable_check_start(uv_loop_t *loop, const char *path, executable_check_fn *on_done, void *user,
-                           struct executable_check **ret_check);
+[[nodiscard]] int executable_check_start(uv_loop_t *loop, const char *path, executable_check_fn *on_done,
+                                         void *user, struct executable_check **ret_check);
 /* Cancels the check without waiting. Must not be called during or after `on_done`, because a finished check
  * frees itself. */
 void executable_check_cancel(struct executable_check *check);

@@ -77,7 +77,7 @@ struct sessions {
         struct session {
                 char directory[PATH_MAX];
                 pid_t placeholder;
-        } * item;
+        } *item;
         size_t count;
 };
 
@@ -105,7 +105,7 @@ static void reclaim_descendants(const char *cgroup)
         struct sessions known = {0};
         pid_t reaped;
 
-        while ((reaped = waitpid(-1, NULL, WNOHANG)) > 0)
+        while ((reaped = waitpid(-1, nullptr, WNOHANG)) > 0)
                 ;
         bool may_remain = reaped == 0;
         for (int pass = 0; may_remain && pass < PASSES_MAX; pass++) {

@@ -69,7 +69,7 @@ static bool might_lose_servers(const struct program_resource *p, const struct ac
 int program_spawn_action(struct program_resource *p, const struct action_request *want)
 {
         struct action_request request = *want;
-        auto_free char **argv = NULL;
+        auto_free char **argv = nullptr;
         size_t count = 0;
 
         if (might_lose_servers(p, want)) {
@@ -108,7 +108,7 @@ int program_run_action(struct program_resource *p, enum program_step step, enum 
 static void cancel_exit_waiter(struct program_resource *p)
 {
         resource_cgroup_waiter_free(p->exit_waiter);
-        p->exit_waiter = NULL;
+        p->exit_waiter = nullptr;
 }
 
 /* Called when all processes of the resource have exited. Only the resource's script or agent can tell whether
@@ -235,7 +235,7 @@ void program_report_start_result(struct program_resource *p, const struct action
 static void cancel_drain_waiter(struct program_resource *p)
 {
         resource_cgroup_waiter_free(p->drain_waiter);
-        p->drain_waiter = NULL;
+        p->drain_waiter = nullptr;
 }
 
 void program_report_stopped(struct program_resource *p, const char *text)
@@ -282,7 +282,7 @@ void program_run_stop(struct program_resource *p)
 static void kill_and_probe(struct program_resource *p)
 {
         if (!p->killed && resource_cgroup_has_members(p->cgroup))
-                resource_report_kill(&p->r, NULL, "its stop action has not stopped it");
+                resource_report_kill(&p->r, nullptr, "its stop action has not stopped it");
         p->killed = true;
         p->tries = 0;
         cancel_drain_waiter(p);
@@ -410,7 +410,7 @@ static void on_action_done(void *user, const struct action_result *result)
         struct program_resource *p = user;
         enum program_step step = p->step;
 
-        p->action = NULL;
+        p->action = nullptr;
         if (p->killed && p->r.state == RESOURCE_STOPPING && step != PROGRAM_POST_KILL_PROBING) {
                 kill_and_probe(p); /* The stop has timed out. */
                 return;

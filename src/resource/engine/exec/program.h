@@ -115,7 +115,8 @@ void program_run_health_check_now(struct resource *r);
 void program_get_processes(const struct resource *r, struct program_processes *ret_processes);
 
 /* Enters `step` and starts `action`. Returns 0, or a negative errno if no action was started. */
-[[nodiscard]] int program_run_action(struct program_resource *p, enum program_step step, enum program_action action);
+[[nodiscard]] int program_run_action(struct program_resource *p, enum program_step step,
+                                     enum program_action action);
 int program_spawn_action(struct program_resource *p, const struct action_request *want);
 /* Returns the exit status, or -1 if the program did not exit normally. */
 int program_exit_code(const struct action_result *result);

@@ -42,7 +42,7 @@ static struct resource *find_host_resource(const struct resource_group *g, const
         for (size_t i = 0; i < g->count && g->resource[i] != r; i++)
                 if (config_resource_runs_in(&r->config, &g->resource[i]->config))
                         return g->resource[i];
-        return NULL;
+        return nullptr;
 }
 
 /* Prepares the stop of `r` if `r` runs inside another resource, its host. Returns false if `r`
@@ -230,7 +230,7 @@ static bool must_stop_last(const struct resource_group *g, const struct resource
 static struct resource *next_resource_to_stop(const struct resource_group *g, size_t from, bool unknown,
                                               bool exclusive)
 {
-        struct resource *late = NULL;
+        struct resource *late = nullptr;
         bool demotion_due = is_demotion_due(g, from, unknown);
 
         for (size_t i = g->count; i > from; i--) {
@@ -426,7 +426,7 @@ static bool step_starting(struct resource_group *g)
         }
         if (awaits_provider)
                 return false;
-        if (g->start_scope == ENGINE_START_WARM && must_wait(g, group_waits_for_remote_stray(g, NULL))) {
+        if (g->start_scope == ENGINE_START_WARM && must_wait(g, group_waits_for_remote_stray(g, nullptr))) {
                 /* Waiting causes no outage, because the old owner keeps serving until this node reports that
                  * its warm resources have started. */
                 group_schedule_poll(g);
@@ -468,7 +468,7 @@ static struct resource *next_to_stop_for_recovery(const struct resource_group *g
                 if (group_resource_needs_stop(r, false) && !stays)
                         return r;
         }
-        return NULL;
+        return nullptr;
 }
 
 static bool step_recovering(struct resource_group *g)

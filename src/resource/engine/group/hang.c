@@ -38,7 +38,7 @@ static void on_diagnosis(void *user, uint64_t hung)
 {
         struct check_stall *stall = user;
 
-        stall->diagnosis = NULL;
+        stall->diagnosis = nullptr;
         stall->hung = hung;
 }
 
@@ -63,11 +63,11 @@ void engine_set_check_stalled(struct engine *e, int group, int check, const stru
         struct resource *list[HANG_PROGRAMS_MAX];
 
         /* The stop of a healthy proxy ends the stall, but not the hang. */
-        if (g->state != GROUP_UP || stall->is_stalled == (target != NULL))
+        if (g->state != GROUP_UP || stall->is_stalled == (target != nullptr))
                 return;
         forget_stall(g, check);
         int count = target ? list_programs(g, list) : 0;
-        struct hang_question *question = count > 0 ? calloc(1, sizeof(*question)) : NULL;
+        struct hang_question *question = count > 0 ? calloc(1, sizeof(*question)) : nullptr;
         if (!question)
                 return;
         question->target = *target;

@@ -219,7 +219,7 @@ const char *resource_independent_failure(const struct resource *r)
 {
         bool runs = r->state == RESOURCE_STARTED || (r->state == RESOURCE_STOPPING && !r->retry.stopping);
 
-        return r->retry.failures > 0 && !runs ? r->retry.cause : NULL;
+        return r->retry.failures > 0 && !runs ? r->retry.cause : nullptr;
 }
 
 bool resource_raise_independent_problem(const struct resource *r, const struct problem_sink *to)

@@ -52,7 +52,7 @@ static struct program_resource *get_migratable_resource(const struct resource_gr
 {
         return g->count == 1 && g->resource[0]->ops == &resource_ops_ocf
                        ? (struct program_resource *)g->resource[0]
-                       : NULL;
+                       : nullptr;
 }
 
 /* Returns the cgroup for migrate_to. It lies below the resource's cgroup, so that the action can be killed
@@ -106,7 +106,7 @@ static void on_action_done(void *user, const struct action_result *result)
         bool optional =
                 m->step == ENGINE_MIGRATE_PREPARE && program_exit_code(result) == AGENT_NOT_IMPLEMENTED;
 
-        m->action = NULL;
+        m->action = nullptr;
         if (p)
                 resource_cgroup_remove(migrate_to_cgroup_path(p, path));
         if (!m->active || !p) {
@@ -143,8 +143,8 @@ static int run_migration_action(struct group_migration *m, struct program_resour
                                                          : p->ops->timeout(p, PROGRAM_START),
                                         .node = self,
                                         .tools_dir = crm_tools_directory_for_agent(&p->r),
-                                        .extra_env = (char *[]){source, target, NULL}};
-        struct action_request want = {.argv = (char *[]){agent, (char *)call.action, NULL},
+                                        .extra_env = (char *[]){source, target, nullptr}};
+        struct action_request want = {.argv = (char *[]){agent, (char *)call.action, nullptr},
                                       .cgroup = sends ? migrate_to_cgroup_path(p, cgroup) : p->cgroup,
                                       .timeout = call.timeout};
 
@@ -268,7 +268,7 @@ void engine_migrate_group(struct engine *e, int group, struct engine_epoch epoch
 
 const char *resource_group_migration_state(const struct resource_group *g)
 {
-        return !g->migration->active ? NULL : is_source_node(g->migration) ? "stopping" : "starting";
+        return !g->migration->active ? nullptr : is_source_node(g->migration) ? "stopping" : "starting";
 }
 
 bool group_is_migrating(const struct resource_group *g)
@@ -320,5 +320,5 @@ void group_migration_cancel(struct resource_group *g)
 
 bool group_migration_delays_stop(const struct resource_group *g)
 {
-        return g->migration->action != NULL;
+        return g->migration->action != nullptr;
 }

@@ -34,7 +34,7 @@ const char *resource_begin_pause(struct resource *r)
                 return "the group is stopping, or has failed; see 'haven status'";
         if (g->state == GROUP_UP && !has_running_service(g, next) && (in_maintenance || !g->held)) {
                 r->pause = RESOURCE_PAUSE_IN_EFFECT;
-                return NULL;
+                return nullptr;
         }
         if (in_maintenance)
                 return "they are in maintenance; end the maintenance, or stop them yourself";
@@ -48,7 +48,7 @@ const char *resource_begin_pause(struct resource *r)
                             r->config.name);
         r->pause = RESOURCE_PAUSE_PENDING;
         group_begin_manual_restart(g, true);
-        return NULL;
+        return nullptr;
 }
 
 void resource_end_pause(struct resource *r)

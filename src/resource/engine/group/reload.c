@@ -20,11 +20,11 @@ static struct resource *take_reusable_resource(struct resource **old, size_t cou
                 struct resource *r = old[i];
                 if (r && (resource_matches_config(r, config) ||
                           (r->ops->can_reload && r->ops->can_reload(r, config)))) {
-                        old[i] = NULL;
+                        old[i] = nullptr;
                         return r;
                 }
         }
-        return NULL;
+        return nullptr;
 }
 
 static bool has_same_independence(const struct config_resource *a, const struct config_resource *b)
@@ -305,7 +305,7 @@ static void postpone_reload(struct resource_group *g, const struct resource_grou
 
 bool group_waits_for_dependents(struct resource_group *g)
 {
-        const struct resource_group *stuck = NULL;
+        const struct resource_group *stuck = nullptr;
         bool waits = false;
 
         for (const struct resource_group *d = g->context->groups; g->reloading && d; d = d->next) {
@@ -372,14 +372,14 @@ const char *engine_restart_resource(struct engine *e, int group, size_t index)
         text_format(g->reason, sizeof(g->reason), "an operator restarted %s %s", first->ops->name,
                     first->config.name);
         group_begin_manual_restart(g, affects_other_groups(first));
-        return NULL;
+        return nullptr;
 }
 
 /* ---- Applying a reload ---- */
 
 int resource_group_reload(struct resource_group *g, const struct config_group *config)
 {
-        struct resource *old[RESOURCES_MAX], *list[RESOURCES_MAX] = {NULL};
+        struct resource *old[RESOURCES_MAX], *list[RESOURCES_MAX] = {nullptr};
         bool fresh[RESOURCES_MAX] = {false}, changed = false;
         size_t count = config->resource_count;
         int error;

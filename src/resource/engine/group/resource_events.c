@@ -14,7 +14,7 @@ static const struct resource *find_ineligible_resource(const struct resource_gro
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->ineligible && !config_resource_is_independent(&g->resource[i]->config))
                         return g->resource[i];
-        return NULL;
+        return nullptr;
 }
 
 bool group_is_ineligible(const struct resource_group *g)

@@ -53,7 +53,7 @@ static const struct config_group *find_failover_group_config(const struct resour
 
         if (i < 0 || c->group[i].everywhere ||
             !memchr(c->group[i].node, g->context->setup.self, c->group[i].node_count))
-                return NULL;
+                return nullptr;
         return &c->group[i];
 }
 
@@ -242,11 +242,11 @@ static const char *read_stray_note(const struct resource_group *g, int node, boo
 {
         const struct engine_setup *s = &g->context->setup;
         char name[STRAY_NOTE_NAME_SIZE], *rest;
-        const char *note = s->notes ? s->notes->get(s->user, format_stray_note_name(g, node, name)) : NULL;
+        const char *note = s->notes ? s->notes->get(s->user, format_stray_note_name(g, node, name)) : nullptr;
 
         *ret_outdated = false;
         if (!note)
-                return NULL;
+                return nullptr;
         *ret_outdated = strtoul(note, &rest, 10) != s->notes->incarnation(s->user, node);
         return rest + strspn(rest, " ");
 }
@@ -258,7 +258,7 @@ static const char *format_local_stray_note(const struct resource_group *g,
                                            char value[static STRAY_NOTE_VALUE_SIZE])
 {
         if ((g->state != GROUP_IDLE && g->state != GROUP_PROBING) || !find_failover_group_config(g))
-                return NULL;
+                return nullptr;
         for (size_t i = 0; i < g->count; i++) {
                 const struct resource *r = g->resource[i];
                 bool found = group_resource_needs_stop(r, false);
@@ -271,22 +271,22 @@ static const char *format_local_stray_note(const struct resource_group *g,
                         return value;
                 }
         }
-        return g->state == GROUP_PROBING ? "probe" : g->maintenance.group ? "maintenance" : NULL;
+        return g->state == GROUP_PROBING ? "probe" : g->maintenance.group ? "maintenance" : nullptr;
 }
 
 void group_publish_stray_note(struct resource_group *g)
 {
         const struct engine_setup *s = &g->context->setup;
         char name[STRAY_NOTE_NAME_SIZE], value[STRAY_NOTE_VALUE_SIZE], text[STRAY_NOTE_VALUE_SIZE];
-        const char *note = s->notes ? format_local_stray_note(g, value) : NULL;
+        const char *note = s->notes ? format_local_stray_note(g, value) : nullptr;
 
         if (note)
                 text_format(text, sizeof(text), "%" PRIu32 " %s", s->notes->incarnation(s->user, s->self),
                             note);
         if (s->notes &&
             (note || g->stray_note_published)) /* If this fails, group_refresh_stray_note() tries again. */
-                (void)s->notes->put(s->user, format_stray_note_name(g, s->self, name), note ? text : NULL);
-        g->stray_note_published = note != NULL;
+                (void)s->notes->put(s->user, format_stray_note_name(g, s->self, name), note ? text : nullptr);
+        g->stray_note_published = note != nullptr;
 }
 
 static bool is_stray_note_outdated_for(const struct resource_group *g, int node, span time)
@@ -330,12 +330,13 @@ static const char *read_valid_peer_stray_note(const struct resource_group *g, in
 {
         const struct engine_setup *s = &g->context->setup;
         bool outdated = false;
-        const char *note =
-                node != s->self && s->config->node[node].name[0] ? read_stray_note(g, node, &outdated) : NULL;
+        const char *note = node != s->self && s->config->node[node].name[0]
+                                   ? read_stray_note(g, node, &outdated)
+                                   : nullptr;
 
         if (!note || s->is_offline(s->user, node) ||
             (outdated && is_stray_note_outdated_for(g, node, OUTDATED_STRAY_NOTE_EXPIRY)))
-                return NULL;
+                return nullptr;
         return note;
 }
 
@@ -366,11 +367,11 @@ static struct resource *find_blocked_resource(const struct resource_group *g, co
 {
         if (g->maintenance.group && strcmp(note, "maintenance") == 0 && !g->was_fully_started &&
             g->waiting_since.us == INSTANT_LONG_AGO.us)
-                return NULL;
+                return nullptr;
         for (size_t i = first_possibly_stray_resource(g, note); i < g->count; i++)
                 if ((!r || g->resource[i] == r) && !g->resource[i]->ran_here)
                         return g->resource[i];
-        return NULL;
+        return nullptr;
 }
 
 bool resource_group_refuses_reload(const struct resource_group *g, char *text, size_t size)
@@ -380,7 +381,7 @@ bool resource_group_refuses_reload(const struct resource_group *g, char *text, s
         for (int node = 0; g->state == GROUP_UP && find_failover_group_config(g) && node < (int)c->node_count;
              node++) {
                 const char *note = read_valid_peer_stray_note(g, node),
-                           *named = note ? strchr(note, ' ') : NULL;
+                           *named = note ? strchr(note, ' ') : nullptr;
                 if (!named)
                         continue;
                 text_format(
@@ -423,7 +424,7 @@ struct wait group_waits_for_remote_stray(struct resource_group *g, struct resour
 
         for (int node = 0; find_failover_group_config(g) && node < (int)c->node_count; node++) {
                 const char *note = read_valid_peer_stray_note(g, node);
-                struct resource *blocked = note ? find_blocked_resource(g, note, r) : NULL;
+                struct resource *blocked = note ? find_blocked_resource(g, note, r) : nullptr;
                 if (blocked) {
                         report_waiting_for_node(g, blocked, note, c->node[node].name);
                         return wait_until(INSTANT_NEVER, "%s has confirmed that %s %s is not running there",

@@ -9,12 +9,11 @@ const struct nlattr *diag_find_attribute(const struct nlmsghdr *m, size_t header
 {
         const struct nlattr *a;
 
-        mnl_attr_for_each(a, m, header)
-        {
+        mnl_attr_for_each (a, m, header) {
                 if (mnl_attr_get_type(a) == type && mnl_attr_get_payload_len(a) >= size)
                         return a;
         }
-        return NULL;
+        return nullptr;
 }
 
 bool diag_dump_sockets(const void *request, size_t size, mnl_cb_t on_socket, void *user)

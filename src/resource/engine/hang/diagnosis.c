@@ -39,7 +39,7 @@ struct observation {
 static bool is_in_control_group(const struct proc_cgroups *cgroups, const char *control_group)
 {
         return strlen(control_group) > 1 && (path_is_within(cgroups->unified, control_group) ||
-                                    path_is_within(cgroups->legacy, control_group));
+                                             path_is_within(cgroups->legacy, control_group));
 }
 
 int program_processes_find(const struct program_processes *program, int count, pid_t pid, pid_t parent)
@@ -176,7 +176,7 @@ struct hang_diagnosis *hang_diagnosis_start(uv_loop_t *loop, struct hang_questio
         if (!d || worker_new(&setup, &d->worker) != 0) {
                 free(question);
                 free(d);
-                return NULL;
+                return nullptr;
         }
         worker_request_run(d->worker);
         return d;

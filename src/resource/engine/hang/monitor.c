@@ -75,7 +75,7 @@ static void handle_hang(struct resource_group *g, struct resource *r, const stru
 static void apply_results(const struct socket_monitor *m, struct resource_group *g, struct resource *r)
 {
         enum queue_verdict worst = QUEUE_DRAINS;
-        const struct program_processes *stalled = NULL;
+        const struct program_processes *stalled = nullptr;
         int newest_reply = 0;
 
         r->sockets.stall[0] = '\0';
@@ -214,13 +214,13 @@ static struct socket_monitor *create_monitor(struct resource_context *context)
                                            .user = m};
 
         if (!m)
-                return NULL;
+                return nullptr;
         m->context = context;
         (void)program_find_helper(&context->setup, "haven-replies", m->replies.helper);
         m->timer = loop_timer_new(setup.loop, begin_round, m);
         if (!m->timer || worker_new(&setup, &m->worker) != 0) {
                 socket_monitor_free(m);
-                return NULL;
+                return nullptr;
         }
         loop_timer_start(m->timer, SPAN_ZERO, span_s(SURVEY_INTERVAL_S));
         return m;

@@ -24,7 +24,7 @@ struct listening_socket *survey_find_socket(const struct survey *s, uint32_t ino
 {
         return s->socket_count
                        ? bsearch(&inode, s->socket, s->socket_count, sizeof(*s->socket), compare_with_inode)
-                       : NULL;
+                       : nullptr;
 }
 
 static void claim_sockets(struct survey *s, int program, pid_t pid, char state)
@@ -48,7 +48,7 @@ static void examine_thread(struct program_activity *a, pid_t thread)
         unsigned long long operation = 0, timeout = 0;
         char text[256];
         long call = -1;
-        char state = proc_read_state(thread, NULL);
+        char state = proc_read_state(thread, nullptr);
 
         if (state != 'S' ||
             file_read_head(PATH_FORMAT("/proc/%d/syscall", thread), text, sizeof(text)) <= 0 ||
@@ -76,7 +76,7 @@ void survey_examine_processes(struct survey *s)
         auto_closedir DIR *proc = proc_open_all();
 
         for (size_t i = 0; i < s->socket_count; i++) {
-                s->socket[i].is_resolved = proc != NULL;
+                s->socket[i].is_resolved = proc != nullptr;
                 s->socket[i].owner = HANG_NOBODY;
                 s->socket[i].has_running_holder = false;
         }

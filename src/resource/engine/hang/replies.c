@@ -142,14 +142,14 @@ static void run_helper(char *path, int input, int output)
 {
         struct async_spawn *spawn;
 
-        if (child_spawn_begin((char *[]){path, NULL}, CHILD_DEFAULT_ENVIRONMENT,
+        if (child_spawn_begin((char *[]){path, nullptr}, CHILD_DEFAULT_ENVIRONMENT,
                               (int[]){input, output, STDERR_FILENO}, 3, &spawn) != 0)
                 return;
         struct pollfd created = {.fd = child_spawn_event_fd(spawn), .events = POLLIN};
         (void)TEMP_FAILURE_RETRY(poll(&created, 1, -1));
         pid_t pid = child_spawn_pid(spawn);
         if (pid > 0)
-                (void)TEMP_FAILURE_RETRY(waitpid(pid, NULL, 0));
+                (void)TEMP_FAILURE_RETRY(waitpid(pid, nullptr, 0));
         child_spawn_unref(spawn);
 }
 
@@ -158,7 +158,7 @@ static void examine_samples(struct reply_sampler *r, struct survey *s, const str
 {
         auto_close int input = memory_file_create("packets", samples, count * sizeof(*samples));
         auto_close int fd = memory_file_create("replies", "", 0);
-        auto_fclose FILE *output = input >= 0 && fd >= 0 ? fdopen(fd, "r") : NULL;
+        auto_fclose FILE *output = input >= 0 && fd >= 0 ? fdopen(fd, "r") : nullptr;
 
         if (!output)
                 return;

@@ -32,7 +32,7 @@ static bool parse_headers(const uint8_t bytes[static CAPTURE_SIZE], struct datag
 static const struct datagram *find_request(const struct datagram *requests, size_t count,
                                            const struct datagram *reply)
 {
-        const struct datagram *found = NULL;
+        const struct datagram *found = nullptr;
 
         for (const struct datagram *q = requests; q < requests + count; q++)
                 if (q->from_port == reply->to_port && q->to_port == reply->from_port &&
@@ -61,7 +61,7 @@ int main(void)
                 if (!parse_headers(sample.bytes, &d))
                         continue;
                 const struct datagram *request =
-                        sample.is_outgoing ? find_request(requests, count, &d) : NULL;
+                        sample.is_outgoing ? find_request(requests, count, &d) : nullptr;
                 if (request)
                         print_exchange(request, &d);
                 else if (!sample.is_outgoing)

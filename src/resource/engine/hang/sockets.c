@@ -45,7 +45,7 @@ static struct listener *add_listener(struct scan *s, const struct listener *l)
 {
         s->is_incomplete |= !ARRAY_RESERVE(s->listener, s->capacity, s->count + 1);
         if (s->is_incomplete)
-                return NULL;
+                return nullptr;
         s->listener[s->count] = *l;
         s->listener[s->count].silent_ms = UINT32_MAX;
         return &s->listener[s->count++];
@@ -63,7 +63,7 @@ static struct listener *find_listener(const struct scan *s, const struct ip *ip,
                         if (s->listener[i].port == port && s->listener[i].protocol == s->protocol &&
                             ip_equal(&s->listener[i].ip, &choices[c]))
                                 return &s->listener[i];
-        return NULL;
+        return nullptr;
 }
 
 static bool is_target(const struct scan *s, const struct ip *ip, uint16_t port)
@@ -131,7 +131,7 @@ static int on_client_end(const struct nlmsghdr *m, void *user)
         struct ip own = diag_read_ip(d->idiag_family, d->id.idiag_src);
         struct ip peer = diag_read_ip(d->idiag_family, d->id.idiag_dst);
         bool is_local = ip_equal(&own, &peer) || ip_is_loopback(&peer);
-        struct listener *l = is_local ? find_listener(s, &peer, ntohs(d->id.idiag_dport)) : NULL;
+        struct listener *l = is_local ? find_listener(s, &peer, ntohs(d->id.idiag_dport)) : nullptr;
         int client = s->owner_of(s->user, d->idiag_inode);
         struct tcp_info t;
 
@@ -171,7 +171,7 @@ static bool read_inet(struct scan *s, int protocol)
 static bool read_path(const struct nlmsghdr *m, char path[static SOCKET_PATH_SIZE])
 {
         const struct nlattr *a = diag_find_attribute(m, sizeof(struct unix_diag_msg), UNIX_DIAG_NAME, 1);
-        const char *name = a ? mnl_attr_get_payload(a) : NULL;
+        const char *name = a ? mnl_attr_get_payload(a) : nullptr;
 
         if (name)
                 text_format(path, SOCKET_PATH_SIZE, "%c%.*s", name[0] ? name[0] : '@',
@@ -184,7 +184,7 @@ static bool is_target_file(const struct scan *s, const struct nlmsghdr *m)
 {
         const struct nlattr *a = diag_find_attribute(m, sizeof(struct unix_diag_msg), UNIX_DIAG_VFS,
                                                      sizeof(struct unix_diag_vfs));
-        const struct unix_diag_vfs *file = a ? mnl_attr_get_payload(a) : NULL;
+        const struct unix_diag_vfs *file = a ? mnl_attr_get_payload(a) : nullptr;
 
         return file && file->udiag_vfs_ino == (uint32_t)s->target_file.st_ino &&
                makedev(file->udiag_vfs_dev >> 20, file->udiag_vfs_dev & 0xfffff) == s->target_file.st_dev;

@@ -12,8 +12,8 @@
 #include <sys/ioctl.h>
 #include <time.h>
 
-#define BLOCKED_ROUNDS   (14 / SURVEY_INTERVAL_S) /* A health check that sends requests finds the hang first. */
-#define STALLED_ROUNDS   (22 / SURVEY_INTERVAL_S)
+#define BLOCKED_ROUNDS (14 / SURVEY_INTERVAL_S) /* A health check that sends requests finds the hang first. */
+#define STALLED_ROUNDS (22 / SURVEY_INTERVAL_S)
 #define ABANDONED_ROUNDS (60 / SURVEY_INTERVAL_S)
 #define IDLE_TICKS_MAX   4 /* In one round; 2% of a processor. */
 

@@ -433,7 +433,7 @@ static const char *vip_resource_status_name(const struct resource *r)
 {
         bool waits = address_state(as_address_resource((struct resource *)r)->address) == ADDRESS_WAITING;
 
-        return waits && r->state != RESOURCE_STOPPED ? "waiting" : NULL;
+        return waits && r->state != RESOURCE_STOPPED ? "waiting" : nullptr;
 }
 
 static const char *vip_resource_status_detail(const struct resource *r)
@@ -443,7 +443,7 @@ static const char *vip_resource_status_detail(const struct resource *r)
 
         if (provider)
                 return address_provider_status_text(provider);
-        return bgp && r->state != RESOURCE_FAILED ? bgp_announcement_status_text(bgp) : NULL;
+        return bgp && r->state != RESOURCE_FAILED ? bgp_announcement_status_text(bgp) : nullptr;
 }
 
 /* Reports a problem under the name of the address's network instead of the address itself. All addresses of
@@ -481,7 +481,7 @@ static void vip_resource_report_problems(struct resource *r, const struct proble
         cluster.node = "";
         struct problem *conflict =
                 found.conflict[0] ? problem_raise(&cluster, &problem_address_conflict, "%s", found.conflict)
-                                  : NULL;
+                                  : nullptr;
         if (conflict && found.conflicting_node[0])
                 problem_set_remedy(
                         conflict,
@@ -497,7 +497,7 @@ static void vip_resource_report_problems(struct resource *r, const struct proble
 
 struct address *resource_get_address(const struct resource *r)
 {
-        return r->ops == &resource_ops_address ? ((const struct address_resource *)r)->address : NULL;
+        return r->ops == &resource_ops_address ? ((const struct address_resource *)r)->address : nullptr;
 }
 
 bool resource_lacks_interface(const struct resource *r)

@@ -142,7 +142,7 @@ int address_provider_find_holder(const struct engine_note_store *notes, void *us
                                  const struct config *config, const struct ip *ip)
 {
         char name[HOLDER_NOTE_NAME_SIZE];
-        const char *node = notes ? notes->get(user, format_holder_note_name(ip, name)) : NULL;
+        const char *node = notes ? notes->get(user, format_holder_note_name(ip, name)) : nullptr;
 
         return node ? config_find_node(config, node) : -1;
 }
@@ -167,7 +167,7 @@ static void record_holder(const struct address_provider *p, bool self)
 
         if (s->notes && find_holder(p) != (self ? s->self : -1))
                 (void)s->notes->put(s->user, format_holder_note_name(&p->cloud.request.vip.ip, name),
-                                    self ? s->config->node[s->self].name : NULL);
+                                    self ? s->config->node[s->self].name : nullptr);
 }
 
 static void update_holder(const struct address_provider *p, enum cloud_operation operation,

@@ -12,7 +12,8 @@ struct address_provider;
 [[nodiscard]] int address_provider_new(struct resource *r, struct address_provider **ret_provider);
 void address_provider_free(struct address_provider *p);
 /* Applies the settings of a reloaded configuration. Returns 0 or a negative errno. */
-[[nodiscard]] int address_provider_reconfigure(struct address_provider *p, const struct config_resource *config);
+[[nodiscard]] int address_provider_reconfigure(struct address_provider *p,
+                                               const struct config_resource *config);
 
 /* Asks the cloud provider to route the address to this node, and later reports the outcome as the result of
  * the resource's start. The address must already be on its interface. */

@@ -75,7 +75,7 @@ static const struct bgp_session_names *get_sessions(const struct bgp_announcemen
 
         return report && report->status != BGP_STATUS_ERROR
                        ? &report->sessions[bgp_family_index(&b->client.ip)]
-                       : NULL;
+                       : nullptr;
 }
 
 static bool has_established_session(const struct bgp_announcement *b)

@@ -90,7 +90,7 @@ static void on_helper_done(void *user, const struct action_result *result)
         struct bgp_daemon *d = user;
         struct bgp_report report;
 
-        d->action = NULL;
+        d->action = nullptr;
         if (d->outdated) {
                 loop_timer_set(d->timer, QUERY_DELAY);
         } else if (!action_succeeded(result)) {
@@ -124,7 +124,7 @@ static int start_helper(struct bgp_daemon *d, char **argv, char (*routes)[ROUTE_
          * BGP_REPORT_INTERVAL and then waits BGP_REPLY_TIMEOUT for the daemon. */
         const struct action_request want = {
                 .argv = argv,
-                .env = (char *[]){"LC_ALL=C", NULL},
+                .env = (char *[]){"LC_ALL=C", nullptr},
                 .cgroup = "",
                 .timeout = span_add(span_multiply(BGP_REPORT_INTERVAL, 3), BGP_REPLY_TIMEOUT)};
         size_t n = 0;
@@ -157,7 +157,7 @@ static void on_query_timer(void *user)
         }
         size_t count = count_expected_routes(d);
         char **argv = calloc(HELPER_FIXED_ARG_COUNT + count + 1, sizeof(*argv));
-        char(*routes)[ROUTE_ARG_SIZE] = calloc(count + 1, ROUTE_ARG_SIZE);
+        char (*routes)[ROUTE_ARG_SIZE] = calloc(count + 1, ROUTE_ARG_SIZE);
         int error = argv && routes ? start_helper(d, argv, routes) : -ENOMEM;
 
         free(argv);
@@ -189,7 +189,7 @@ static struct bgp_daemon *find_or_add_daemon(struct resource_context *world, con
                 d->timer = loop_timer_new(world->setup.loop, on_query_timer, d);
         if (!d || !d->timer) {
                 free(d);
-                return NULL;
+                return nullptr;
         }
         d->context = world;
         d->config = *config;
@@ -226,7 +226,7 @@ void bgp_daemon_detach(struct bgp_monitored_address *client)
         if (!d)
                 return;
         LL_DELETE(d->clients, client);
-        client->daemon = NULL;
+        client->daemon = nullptr;
         if (client->med || !d->clients)
                 restart_helper(d);
 }
@@ -243,7 +243,7 @@ void bgp_daemon_expect_med(struct bgp_monitored_address *client, uint32_t med)
 
 const struct bgp_report *bgp_daemon_get_report(const struct bgp_monitored_address *client)
 {
-        return client->daemon->has_report ? &client->daemon->report : NULL;
+        return client->daemon->has_report ? &client->daemon->report : nullptr;
 }
 
 void bgp_daemons_free(struct resource_context *world)

@@ -189,7 +189,7 @@ static void validate_virtual_ip(struct config_tree *t, const struct config *c,
         ip_format(&r->address.ip, text);
         if (r->address.ip.family == AF_INET6 && ip_is_link_local(&r->address.ip))
                 why = r->address.device[0]
-                              ? NULL
+                              ? nullptr
                               : "is link-local and therefore requires an interface; add device = INTERFACE";
         validate_label_and_routes(t, r);
         validate_rules(t, r);
@@ -261,7 +261,7 @@ static const char *conflict(const struct config_resource *a, const struct config
         if (a->address.ip.family && ip_equal(&b->address.ip, &a->address.ip))
                 return "a virtual IP can be active on only one node and must be defined only once; remove "
                        "one of the two definitions";
-        return NULL;
+        return nullptr;
 }
 
 static bool same_instance(const struct config_resource *a, const struct config_resource *b)

@@ -229,7 +229,7 @@ static int anycast_reconfigure(struct resource *r, const struct config_resource 
 static const char *anycast_status_detail(const struct resource *r)
 {
         return r->state == RESOURCE_STARTED ? bgp_announcement_status_text(as_anycast_resource(r)->bgp)
-                                            : NULL;
+                                            : nullptr;
 }
 
 static void anycast_report_problems(struct resource *r, const struct problem_sink *to)

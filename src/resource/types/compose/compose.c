@@ -36,7 +36,7 @@ static void start_helper(struct compose_helper *h)
         for (size_t i = 0; h == &c->watcher && files[i]; i++)
                 argv[4 + i] = files[i];
         json_decref(h->command);
-        h->command = NULL;
+        h->command = nullptr;
         if (supervised_start(&h->process, &(struct child_setup){.argv = argv,
                                                                 .environment = CHILD_DEFAULT_ENVIRONMENT,
                                                                 .stdin_fd = -1}) != 0)
@@ -90,7 +90,7 @@ static void on_helper_message(void *user, int events)
 
         for (size_t n; (n = supervised_receive(&h->process, text, sizeof(text), 0)) > 0;) {
                 json_auto_t *before = h->report;
-                h->report = json_loadb(text, n, 0, NULL);
+                h->report = json_loadb(text, n, 0, nullptr);
                 if (h == &c->guard)
                         on_guard_report(c, before, h->report);
                 else if (json_get_string(h->report, "event")[0])
@@ -221,7 +221,7 @@ static void handle_guard_report(struct compose_resource *c)
         } else if (r->state == RESOURCE_PROBING && !is_uncertain) {
                 resource_report(r, RESOURCE_EV_FOUND_STOPPED, "%s", "");
         } else if (r->freeze_state == RESOURCE_FREEZING && c->mode == GUARD_FREEZE) {
-                resource_report_freeze_result(r, NULL);
+                resource_report_freeze_result(r, nullptr);
         } else if (is_idle && is_running && !r->stray &&
                    (c->mode == GUARD_ALLOW ||
                     instant_reached(instant_now(), instant_add(c->last_stray, KILL_TIME)))) {
@@ -299,12 +299,11 @@ static void handle_watcher_report(struct compose_resource *c)
 
 static void update_sentinel(struct compose_resource *c)
 {
-        const char *cgroups[COMPOSE_SERVICES_MAX * 4 + 1] = {NULL}, *name;
+        const char *cgroups[COMPOSE_SERVICES_MAX * 4 + 1] = {nullptr}, *name;
         size_t count = 0;
         json_t *cgroup;
 
-        json_object_foreach(json_object_get(c->guard.report, "running"), name, cgroup)
-        {
+        json_object_foreach (json_object_get(c->guard.report, "running"), name, cgroup) {
                 if (count + 1 < ARRAY_SIZE(cgroups))
                         cgroups[count++] = json_string_value(cgroup);
         }
@@ -329,8 +328,8 @@ static void compose_update(struct compose_resource *c)
         handle_guard_report(c);
         handle_watcher_report(c);
         update_sentinel(c);
-        const char *obstacle = is_active(r) ? NULL : compose_find_obstacle(c);
-        if ((obstacle != NULL) != r->ineligible)
+        const char *obstacle = is_active(r) ? nullptr : compose_find_obstacle(c);
+        if ((obstacle != nullptr) != r->ineligible)
                 resource_report(r, obstacle ? RESOURCE_EV_INELIGIBLE : RESOURCE_EV_ELIGIBLE, "%s",
                                 obstacle ? obstacle : "this node has what the project needs");
 }
@@ -488,7 +487,7 @@ static void compose_teardown(struct resource *r)
         struct compose_resource *c = as_compose(r);
         const struct compose_record record = compose_read_record(r);
         char *argv[COMPOSE_FILES_MAX + 4] = {c->program, "restore", r->config.name};
-        struct action *restore = NULL;
+        struct action *restore = nullptr;
 
         if (is_configured(r))
                 return;
@@ -500,7 +499,7 @@ static void compose_teardown(struct resource *r)
                 argv[3 + i] = config_compose_files(&r->config)[i];
         if (action_run(r->context->setup.loop,
                        &(struct action_request){.argv = argv, .env = CHILD_DEFAULT_ENVIRONMENT, .cgroup = ""},
-                       NULL, NULL, &restore) == 0)
+                       nullptr, nullptr, &restore) == 0)
                 action_free(restore);
 }
 
@@ -510,7 +509,7 @@ static const char *compose_status_detail(const struct resource *r)
 
         return is_active(r) && json_get_integer(c->watcher.report, "run") == c->run
                        ? json_get_string(c->watcher.report, "text")
-                       : NULL;
+                       : nullptr;
 }
 
 const struct resource_ops resource_ops_compose = {

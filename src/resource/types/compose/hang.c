@@ -9,7 +9,8 @@ bool compose_get_part(const struct resource *r, size_t index, struct program_pro
 {
         const struct compose_resource *c = (const struct compose_resource *)r;
         json_t *running = json_object_get(c->guard.report, "running");
-        void *at = r->state == RESOURCE_STARTED && c->mode == GUARD_ALLOW ? json_object_iter(running) : NULL;
+        void *at =
+                r->state == RESOURCE_STARTED && c->mode == GUARD_ALLOW ? json_object_iter(running) : nullptr;
 
         for (; at && index > 0; index--)
                 at = json_object_iter_next(running, at);

@@ -19,7 +19,7 @@ static json_t *get_paths(const struct resource *r, const char *kind)
                        ? json_object_get(json_object_get(((const struct compose_resource *)r)->watcher.report,
                                                          "paths"),
                                          kind)
-                       : NULL;
+                       : nullptr;
 }
 
 /* --- Paths --- */
@@ -37,16 +37,15 @@ char **compose_list_volume_paths(const struct resource *r)
 {
         const struct resource_group *g = r->user;
         const struct config_group *group = resource_find_group(r);
-        char *list[VOLUME_PATHS_MAX + 1] = {NULL};
+        char *list[VOLUME_PATHS_MAX + 1] = {nullptr};
         size_t count = 0;
         const char *path;
         json_t *unused;
 
         for (size_t i = 0; group && i < g->count; i++) {
                 if (g->resource[i]->config.kind == RESOURCE_COMPOSE && !get_paths(g->resource[i], "data"))
-                        return NULL;
-                json_object_foreach(get_paths(g->resource[i], "data"), path, unused)
-                {
+                        return nullptr;
+                json_object_foreach (get_paths(g->resource[i], "data"), path, unused) {
                         if (count < VOLUME_PATHS_MAX && !overlaps_listed(list, path) &&
                             config_volume_takes_path(r->context->setup.config, group, path))
                                 list[count++] = (char *)path;
@@ -63,8 +62,7 @@ void compose_add_same_paths(const struct engine *e, int group, json_t *same)
         json_t *unused;
 
         for (size_t i = 0; i < g->count; i++)
-                json_object_foreach(get_paths(g->resource[i], "same"), path, unused)
-                {
+                json_object_foreach (get_paths(g->resource[i], "same"), path, unused) {
                         if (config_implies_same_path(c, &c->group[group], path))
                                 json_array_append_new(same, json_string(path));
                 }
@@ -77,7 +75,7 @@ static const char *find_unreplicated_state(const struct compose_resource *c, con
         const struct config_group *group = resource_find_group(&c->r);
         json_t *state = json_object_get(c->watcher.report, "state");
         char **taken = compose_list_volume_paths(&c->r);
-        const char *found = NULL;
+        const char *found = nullptr;
 
         for (void *at = after ? json_object_iter_next(state, json_object_key_to_iter(after))
                               : json_object_iter(state);
@@ -96,7 +94,7 @@ static const char *find_unreplicated_state(const struct compose_resource *c, con
 
 bool compose_has_unreplicated_state(const struct compose_resource *c)
 {
-        return find_unreplicated_state(c, NULL);
+        return find_unreplicated_state(c, nullptr);
 }
 
 /* --- Problems --- */
@@ -109,7 +107,7 @@ const char *compose_find_obstacle(const struct compose_resource *c)
 
         /* A node that cannot even describe the project must not be the first to try it. */
         if (compose_is_current(&c->r, &record) && (record.node[0] || !json_get_bool(report, "lacks")))
-                return NULL;
+                return nullptr;
         if (record.has_unreplicated_state)
                 text_format(text, sizeof(text), "only %s has some of the project's data; see 'haven health'",
                             record.node);
@@ -119,7 +117,7 @@ const char *compose_find_obstacle(const struct compose_resource *c)
                 json_copy_string(report, json_get_string(report, "unusable")[0] ? "unusable" : "differs",
                                  text, sizeof(text));
         else
-                return NULL;
+                return nullptr;
         return text;
 }
 
@@ -128,7 +126,7 @@ static void raise_unreplicated_state(const struct compose_resource *c, const str
         struct problem_sink about = *to;
 
         about.node = "";
-        for (const char *name = NULL; (name = find_unreplicated_state(c, name));) {
+        for (const char *name = nullptr; (name = find_unreplicated_state(c, name));) {
                 about.object = PATH_FORMAT("path %s", name);
                 struct problem *p = problem_raise(
                         &about, &problem_state_not_replicated,

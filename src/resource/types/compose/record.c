@@ -29,7 +29,7 @@ static const char *get_note(const struct resource *r, const char *name)
 {
         const struct engine_setup *s = &r->context->setup;
 
-        return s->notes ? s->notes->get(s->user, name) : NULL;
+        return s->notes ? s->notes->get(s->user, name) : nullptr;
 }
 
 static void put_note(const struct resource *r, const char *name, const char *text)

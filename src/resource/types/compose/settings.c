@@ -34,10 +34,10 @@ static const struct config_setting settings_table[] = {
 
 char *const *config_compose_files(const struct config_resource *r)
 {
-        static char *const none[] = {NULL};
+        static char *const none[] = {nullptr};
         char *const *files = r->kind == RESOURCE_COMPOSE
                                      ? RESOURCE_PRIVATE(const struct compose_settings, r)->files
-                                     : NULL;
+                                     : nullptr;
 
         return files ? files : none;
 }
@@ -61,14 +61,14 @@ static const struct config_resource *find_storage(const struct config *c, const 
                         char *own[] = {r->kind == RESOURCE_MIRROR           ? (char *)r->name
                                        : resource_kind_is_database(r->kind) ? (char *)r->database.data
                                        : config_mount_point(r, point)       ? point
-                                                                            : NULL,
-                                       NULL};
+                                                                            : nullptr,
+                                       nullptr};
                         for (char *const *each = own[0] ? own : config_volume_paths(r); *each; each++)
                                 if (**each && (path_is_within(path, *each) ||
                                                (or_below && path_is_within(*each, path))))
                                         return r;
                 }
-        return NULL;
+        return nullptr;
 }
 
 bool config_replicates_path(const struct config *c, const char *path)
@@ -142,7 +142,7 @@ static const char *conflict(const struct config_resource *a, const struct config
 {
         return share_node && strcmp(a->name, b->name) == 0
                        ? "both resources would start and stop the same containers; remove one of the two definitions"
-                       : NULL;
+                       : nullptr;
 }
 
 const struct resource_type resource_type_compose = {

@@ -225,8 +225,8 @@ static void make_cgroup(struct data_helper *helper)
 static int spawn_and_connect_helper(struct data_helper *helper)
 {
         static char release[] = "HAVEN_RELEASE=" HAVEN_VERSION;
-        char *argv[] = {(char *)helper->context->setup.data_helper_path, (char *)helper->engine, NULL};
-        char *env[] = {CHILD_PATH_VARIABLE, "LANG=C.UTF-8", release, NULL};
+        char *argv[] = {(char *)helper->context->setup.data_helper_path, (char *)helper->engine, nullptr};
+        char *env[] = {CHILD_PATH_VARIABLE, "LANG=C.UTF-8", release, nullptr};
         const struct child_setup program = {.argv = argv,
                                             .environment = env,
                                             .stdin_fd = -1,
@@ -284,7 +284,7 @@ struct data_helper *data_helper_new(struct resource_context *world, const char *
         struct data_helper *p = calloc(1, sizeof(*p));
 
         if (!p)
-                return NULL;
+                return nullptr;
         *p = (struct data_helper){.context = world,
                                   .engine = engine,
                                   .settings = *settings,
@@ -302,7 +302,7 @@ struct data_helper *data_helper_new(struct resource_context *world, const char *
         p->timer = loop_timer_new(world->setup.loop, on_timer, p);
         if (supervised_init(&p->helper, &helper) != 0 || !p->timer) {
                 data_helper_free(p);
-                return NULL;
+                return nullptr;
         }
         loop_timer_set(p->timer, SPAN_ZERO);
         return p;

@@ -84,7 +84,7 @@ static const struct config_group *find_group(const struct resource *r)
         const struct config *c = r->context->setup.config;
         int g = config_find_group(c, r->group);
 
-        return g < 0 ? NULL : &c->group[g];
+        return g < 0 ? nullptr : &c->group[g];
 }
 
 /* Returns a bit mask of the nodes whose names haven-data needs. These are the group's nodes, and any former
@@ -137,7 +137,7 @@ static void add_drbd_settings(const struct database_resource *db, struct data_se
         text_copy(s->user, sizeof(s->user), "root");
         text_copy(s->disk, sizeof(s->disk), db->r.config.drbd.disk);
         s->keep = db->r.config.drbd.keep;
-        const struct config_resource *mounted = g ? config_first_filesystem(g) : NULL;
+        const struct config_resource *mounted = g ? config_first_filesystem(g) : nullptr;
         if (mounted)
                 text_copy(s->filesystem, sizeof(s->filesystem),
                           mounted->filesystem.fstype[0] ? mounted->filesystem.fstype : "ext4");
@@ -438,14 +438,14 @@ static void check_for_hang(struct database_resource *db)
                 return;
         if (r->state == RESOURCE_STARTED && hang_detector_decide_failover(&db->hang, r)) {
                 db->hung_epoch = resource_epoch(r);
-                if (error != NULL)
+                if (error != nullptr)
                         resource_report(r, RESOURCE_EV_PRIMARY_LOST,
                                         "cannot serve clients, so haven kills it: %s", error);
                 else
                         resource_report_phrase(
                                 r, RESOURCE_EV_PRIMARY_LOST,
                                 "did not respond within the time set by 'hang-timeout', so haven kills it");
-        } else if (r->state == RESOURCE_STOPPING && error == NULL && r->config.status_timeout.us > 0 &&
+        } else if (r->state == RESOURCE_STOPPING && error == nullptr && r->config.status_timeout.us > 0 &&
                    !epoch_is_none(db->view.status.epoch) &&
                    epoch_equal(db->view.status.epoch, resource_epoch(r))) {
                 db->hung_epoch = resource_epoch(r);
@@ -518,7 +518,7 @@ static void database_resource_destroy(struct resource *r)
 static void cancel_wait_for_empty_cgroup(struct database_resource *db)
 {
         resource_cgroup_waiter_free(db->cgroup_waiter);
-        db->cgroup_waiter = NULL;
+        db->cgroup_waiter = nullptr;
 }
 
 /* Asks haven-data to make the server the primary. If a reload has just added the resource, haven-data is not
@@ -588,7 +588,7 @@ static bool database_resource_on_timeout(struct resource *r)
         db->cgroup_waiter = resource_cgroup_waiter_new(r->context->setup.loop, db->cgroup,
                                                        on_server_processes_killed, db);
         resource_set_timeout(r, span_s(5));
-        return db->cgroup_waiter != NULL;
+        return db->cgroup_waiter != nullptr;
 }
 
 /* Shuts down the server and haven-data. The shutdown can continue after the resource has been freed. */
@@ -598,7 +598,7 @@ static void database_resource_teardown(struct resource *r)
 
         if (db->helper)
                 data_helper_shut_down(db->helper, r->config.stop_timeout);
-        db->helper = NULL;
+        db->helper = nullptr;
         db->command_count = 0;
         db->view = (struct replica_view){0};
         db->health = (struct replica_health){0};
@@ -655,7 +655,7 @@ static int database_resource_reconfigure(struct resource *r, const struct config
                 r->config.drbd = config->drbd;
         else
                 r->config.database = config->database;
-        as_database_resource(r)->settings_source = NULL;
+        as_database_resource(r)->settings_source = nullptr;
         return 0;
 }
 
@@ -666,7 +666,7 @@ static const char *database_resource_status_name(const struct resource *r)
         return r->state == RESOURCE_STOPPED && db->view.has_report &&
                                db->view.status.role == DATA_ROLE_REPLICA
                        ? "follows"
-                       : NULL;
+                       : nullptr;
 }
 
 static void database_resource_report_problems(struct resource *r, const struct problem_sink *to)
@@ -700,16 +700,22 @@ const struct replica_view *resource_get_replica_view(const struct resource *r)
         if (r->config.kind == RESOURCE_VOLUME)
                 return volume_get_replica_view(r);
         return config_type_is_replicated(r->config.kind) ? &((const struct database_resource *)r)->view
-                                                         : NULL;
+                                                         : nullptr;
 }
 
 #define DATABASE_RESOURCE_OPS(called)                                                                        \
         {                                                                                                    \
-                .name = (called), .size = sizeof(struct database_resource), .init = database_resource_init,  \
-                .destroy = database_resource_destroy, .start = database_resource_start,                      \
-                .stop = database_resource_stop, .probe = database_resource_probe,                            \
-                .on_timeout = database_resource_on_timeout, .reconfigure = database_resource_reconfigure,    \
-                .teardown = database_resource_teardown, .status_name = database_resource_status_name,        \
+                .name = (called),                                                                            \
+                .size = sizeof(struct database_resource),                                                    \
+                .init = database_resource_init,                                                              \
+                .destroy = database_resource_destroy,                                                        \
+                .start = database_resource_start,                                                            \
+                .stop = database_resource_stop,                                                              \
+                .probe = database_resource_probe,                                                            \
+                .on_timeout = database_resource_on_timeout,                                                  \
+                .reconfigure = database_resource_reconfigure,                                                \
+                .teardown = database_resource_teardown,                                                      \
+                .status_name = database_resource_status_name,                                                \
                 .set_replication = database_resource_set_replication,                                        \
                 .report_problems = database_resource_report_problems,                                        \
                 .delays_switchover = database_await_catch_up,                                                \

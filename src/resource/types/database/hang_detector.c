@@ -37,7 +37,7 @@ const char *hang_detector_probe_error(const struct resource *r)
 {
         const struct data_observed_state *is = &resource_get_replica_view(r)->status;
 
-        return is->probe_error[0] == '\0' ? NULL : is->probe_error;
+        return is->probe_error[0] == '\0' ? nullptr : is->probe_error;
 }
 
 void hang_detector_on_status(struct hang_detector *h, const struct data_observed_state *is)
@@ -97,7 +97,7 @@ bool hang_detector_needs_restart(const struct resource *r)
         const char *error = hang_detector_probe_error(r);
 
         /* PostgreSQL's shared memory was removed. The name of the segment is the same in every language. */
-        return error != NULL && strstr(error, "/PostgreSQL.") != NULL;
+        return error != nullptr && strstr(error, "/PostgreSQL.") != nullptr;
 }
 
 /* Returns true if this node's primary was killed for the present error, and has not worked since. */
@@ -105,7 +105,7 @@ static bool is_error_repeated(const struct hang_detector *h, const struct resour
 {
         const char *error = hang_detector_probe_error(r);
 
-        return error != NULL && strcmp(error, h->fatal_error) == 0 &&
+        return error != nullptr && strcmp(error, h->fatal_error) == 0 &&
                h->stall_time.us < REPEATED_ERROR_DELAY.us;
 }
 
@@ -115,7 +115,7 @@ bool hang_detector_decide_failover(struct hang_detector *h, const struct resourc
 
         if (!hang_detector_has_timed_out(h, r))
                 return false;
-        if (error == NULL)
+        if (error == nullptr)
                 return true;
         if ((h->alternative_time.us < PROBE_ROUND.us && !hang_detector_needs_restart(r)) ||
             is_error_repeated(h, r))
@@ -130,11 +130,11 @@ void hang_detector_report_problems(const struct hang_detector *h, const struct r
         const char *error = hang_detector_probe_error(r);
         char symptom[DATA_TEXT_SIZE] = "or its disk does not respond";
         const struct problem_type *type =
-                error == NULL ? &problem_data_server_hung : &problem_data_server_refusing;
+                error == nullptr ? &problem_data_server_hung : &problem_data_server_refusing;
 
         if (!hang_detector_suspects_hang(h, r))
                 return;
-        if (error != NULL)
+        if (error != nullptr)
                 text_format(symptom, sizeof(symptom), "cannot serve clients: %s", error);
         if (!resource_should_be_primary(r)) {
                 problem_raise(to, type, "the replica %s", symptom)->disqualifies = true;

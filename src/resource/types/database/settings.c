@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-static const char *const replication_tls_modes[] = {"prefer", "require", "verify", NULL};
+static const char *const replication_tls_modes[] = {"prefer", "require", "verify", nullptr};
 
 #define DATABASE_SETTINGS(section, owner)                                                                       \
         {section,                                                                                               \
@@ -88,9 +88,14 @@ static bool same_server(const struct config_resource *a, const struct config_res
 
 #define DATABASE_TYPE(called, table)                                                                         \
         {                                                                                                    \
-                .name = (called), .settings = (table), .setting_count = ARRAY_SIZE(table),                   \
-                .data_directory = data_directory, .same_instance = same_instance,                            \
-                .same_server = same_server, .freeze = FREEZE_NOT_NEEDED, .is_replicated = true,              \
+                .name = (called),                                                                            \
+                .settings = (table),                                                                         \
+                .setting_count = ARRAY_SIZE(table),                                                          \
+                .data_directory = data_directory,                                                            \
+                .same_instance = same_instance,                                                              \
+                .same_server = same_server,                                                                  \
+                .freeze = FREEZE_NOT_NEEDED,                                                                 \
+                .is_replicated = true,                                                                       \
                 .ignores_addresses = true,                                                                   \
         }
 

@@ -42,7 +42,7 @@ static const char *cached_file_path(const struct resource *r, size_t number, cha
         int n = snprintf(path, PATH_SIZE, "%s/director.%s.%s.file%zu", r->context->setup.run_dir, r->group,
                          r->config.name, number);
 
-        return n < PATH_SIZE ? path : NULL;
+        return n < PATH_SIZE ? path : nullptr;
 }
 
 static int write_cached_file(const struct plan_file *f, const char *to)
@@ -71,7 +71,7 @@ static void director_file_cache_save(const struct resource *r, struct director_p
                         unlink(path);
                 left -= size > left ? 0 : size;
                 free(f->text);
-                f->text = NULL;
+                f->text = nullptr;
         }
 }
 
@@ -102,7 +102,7 @@ static bool director_file_cache_load(const struct resource *r, const struct conf
         for (size_t i = 0; good && i < count; i++) {
                 if (cached_file_path(r, i, path) && is_cached_copy_of(path, plan->file[i].path))
                         before.ldirectord[i] = strdup(path);
-                good = before.ldirectord[i] != NULL;
+                good = before.ldirectord[i] != nullptr;
         }
         good = good && plan_from_config(&before, &kept, why) == 0 && kept.file_count == count;
         argv_free(before.ldirectord);
@@ -151,7 +151,7 @@ static void read_all_files(struct file_poll_result *result)
 
         for (size_t i = 0; path && i < result->files.file_count; i++)
                 path[i] = result->files.file[i].path;
-        result->was_read = path != NULL;
+        result->was_read = path != nullptr;
         if (path)
                 result->error = plan_load_ldirectord_files(&result->plan, path, result->error_text);
         free(path);
@@ -249,9 +249,9 @@ static int copy_immutable_settings(struct resource *r)
 
         if (own) {
                 *own = *r->config.director;
-                own->ldirectord = NULL;
-                own->pool = NULL;
-                own->virtual = NULL;
+                own->ldirectord = nullptr;
+                own->pool = nullptr;
+                own->virtual = nullptr;
                 own->pool_count = own->virtual_count = 0;
         }
         r->config.director = own;
@@ -332,7 +332,7 @@ static const struct config_director *find_director_config(const struct resource 
                 if (g->resource[i].kind == RESOURCE_DIRECTOR &&
                     strcmp(g->resource[i].name, r->config.name) == 0)
                         return g->resource[i].director;
-        return NULL;
+        return nullptr;
 }
 
 /* A director with an invalid file starts if the group has anything else to offer to its clients (rule V4). */
@@ -527,7 +527,7 @@ static bool is_peer_token(void *user, uint64_t token)
                 const char *note = s->notes->get(s->user, format_token_note_name(r, node, name));
                 char *rest;
                 bool is_current = note && strtoul(note, &rest, 10) == s->notes->incarnation(s->user, node);
-                if (is_current ? strtoull(rest, NULL, 16) == token : !s->is_offline(s->user, node))
+                if (is_current ? strtoull(rest, nullptr, 16) == token : !s->is_offline(s->user, node))
                         return true;
         }
         return !s->notes;
@@ -612,7 +612,7 @@ static int director_resource_init(struct resource *r)
                 error = -ENOMEM;
         if (error) {
                 plan_free(&plan);
-                r->config.director = NULL;
+                r->config.director = nullptr;
                 return error;
         }
         snprintf(keep, sizeof(keep), "%s/director.%s.%s", r->context->setup.run_dir, r->group,
@@ -705,7 +705,7 @@ static void compare_file_with_other_nodes(struct resource *r, size_t file, const
                 text_format(own, sizeof(own), "%08x", f->digest);
         const char *published = setup->notes->get(setup->user, format_note_name(r, file, setup->self, name));
         if (strcmp(published ? published : "", own) != 0)
-                (void)setup->notes->put(setup->user, name, own[0] ? own : NULL);
+                (void)setup->notes->put(setup->user, name, own[0] ? own : nullptr);
         for (size_t i = 0; g && own[0] && director_is_active(director) && i < g->node_count; i++) {
                 const char *other =
                         setup->notes->get(setup->user, format_note_name(r, file, g->node[i], name));
@@ -757,7 +757,7 @@ static void director_resource_report_problems(struct resource *r, const struct p
 
 struct director *resource_get_director(const struct resource *r)
 {
-        return r->ops == &resource_ops_director ? ((const struct director_resource *)r)->director : NULL;
+        return r->ops == &resource_ops_director ? ((const struct director_resource *)r)->director : nullptr;
 }
 
 const struct resource_ops resource_ops_director = {

@@ -12,7 +12,7 @@
  * resource types use offsets into struct config_resource. */
 #define DIRECTOR(field) offsetof(struct config_director, field)
 
-static const char *const backends[] = {"ipvs", "nft", "auto", NULL};
+static const char *const backends[] = {"ipvs", "nft", "auto", nullptr};
 
 static const struct config_setting settings_table[] = {
         {"director", "backend", &value_type_choice, .choices = backends, .offset = DIRECTOR(backend),

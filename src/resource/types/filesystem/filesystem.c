@@ -79,7 +79,7 @@ static void add_other_groups_mount_points(struct variable_list *list, const stru
 static const char *find_name_in_group(const struct resource *r)
 {
         const struct config_group *g = resource_find_group(r);
-        const struct config_resource *copy = g ? config_replicated_resource(g) : NULL;
+        const struct config_resource *copy = g ? config_replicated_resource(g) : nullptr;
 
         return copy && copy->kind == RESOURCE_VOLUME ? copy->name : r->config.name;
 }
@@ -152,7 +152,7 @@ static void for_each_prefixed_line(struct program_resource *p, const struct acti
         size_t n = strlen(mark);
 
         for (const char *at = result->output; at && *at;
-             at = strchr(at, '\n') ? strchr(at, '\n') + 1 : NULL) {
+             at = strchr(at, '\n') ? strchr(at, '\n') + 1 : nullptr) {
                 text_format(line, sizeof(line), "%.*s", (int)strcspn(at, "\n"), at);
                 if (strncmp(line, mark, n) == 0)
                         report(p, text_sanitize(line) + n);
@@ -257,7 +257,7 @@ static void check_for_mount_below(struct resource *r)
         if (r->config.kind != RESOURCE_FILESYSTEM || mount_table_read(MOUNTINFO_PATH, &t) != 0)
                 return;
         const struct mount_entry *below = mount_find_visible_at(&t, r->config.name)
-                                                  ? NULL
+                                                  ? nullptr
                                                   : mount_find_visible_below(&t, r->config.name);
         if (below && !is_configured_mount_point(r->context->setup.config, below->point))
                 resource_report_phrase(
@@ -308,7 +308,7 @@ struct mount_monitor *mount_monitor_new(struct resource *r)
         struct mount_monitor *m = calloc(1, sizeof(*m));
 
         if (!m)
-                return NULL;
+                return nullptr;
         m->r = r;
         m->created_at_startup = !r->context->loop_running;
         m->fd = open(MOUNTINFO_PATH, O_RDONLY | O_CLOEXEC);
@@ -318,7 +318,7 @@ struct mount_monitor *mount_monitor_new(struct resource *r)
                                           on_mount_table_changed, m);
         if (!m->watch) {
                 mount_monitor_free(m);
-                return NULL;
+                return nullptr;
         }
         loop_timer_set(m->debounce_timer, DEBOUNCE_DELAY);
         return m;

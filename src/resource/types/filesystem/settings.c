@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-static const char *const schema_disk_guards[] = {"cluster", "reservation", "lease", NULL};
+static const char *const schema_disk_guards[] = {"cluster", "reservation", "lease", nullptr};
 
 static const struct config_setting settings_table[] = {
         {"filesystem", "device", &value_type_path, .required = true,

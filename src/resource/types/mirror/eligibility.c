@@ -30,7 +30,7 @@ bool mirror_has_remote_primary(const struct mirror_resource *m)
 
 void mirror_update_note(const struct engine_setup *setup, const char *name, const char *text)
 {
-        const char *old = setup->notes ? setup->notes->get(setup->user, name) : NULL;
+        const char *old = setup->notes ? setup->notes->get(setup->user, name) : nullptr;
 
         if (setup->notes && (old && text ? strcmp(old, text) != 0 : old != text))
                 (void)setup->notes->put(setup->user, name, text);
@@ -48,7 +48,7 @@ static struct mirror_report read_report(const struct mirror_resource *m, int nod
         char name[MIRROR_NOTE_NAME_SIZE];
 
         format_report_name(m, node, name);
-        return mirror_report_parse(setup->notes ? setup->notes->get(setup->user, name) : NULL);
+        return mirror_report_parse(setup->notes ? setup->notes->get(setup->user, name) : nullptr);
 }
 
 static void publish_report(const struct mirror_resource *m)
@@ -193,7 +193,7 @@ void mirror_decide(struct mirror_resource *m)
         if (m->has_status)
                 f.copy = describe_copy(&m->status);
         f.stopped_node = mirror_read_stop_position(m, &f.stopped_position);
-        f.database_node = mirror_find_database(m, NULL);
+        f.database_node = mirror_find_database(m, nullptr);
         f.skips_database = f.database_node >= 0;
         collect_peers(m, &f);
         m->decision = mirror_placement_decide(&m->placement, &f);

@@ -42,7 +42,7 @@ void mirror_last_use_withdraw(const struct engine_setup *setup, const char *grou
 {
         char name[MIRROR_NOTE_NAME_SIZE];
 
-        mirror_update_note(setup, format_name(setup, group, setup->self, name), NULL);
+        mirror_update_note(setup, format_name(setup, group, setup->self, name), nullptr);
 }
 
 struct mirror_last_use mirror_last_use_find(const struct engine_setup *setup,

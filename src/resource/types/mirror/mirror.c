@@ -401,13 +401,13 @@ static void update_pause(struct mirror_resource *m, uint64_t request)
                                                         [RESOURCE_PAUSE_PENDING] = MIRROR_SERVICES_CHANGING,
                                                         [RESOURCE_PAUSE_IN_EFFECT] = MIRROR_SERVICES_STOPPED,
                                                         [RESOURCE_PAUSE_FAILED] = MIRROR_SERVICES_FAILED};
-        const char *why = NULL;
+        const char *why = nullptr;
 
         if (request == m->pause.request && (request == 0 || m->pause.services == MIRROR_SERVICES_FAILED))
                 return;
         if (request != m->pause.request) {
                 resource_end_pause(&m->r);
-                why = request % 2 ? resource_begin_pause(&m->r) : NULL;
+                why = request % 2 ? resource_begin_pause(&m->r) : nullptr;
         }
         m->pause.request = request;
         m->pause.services = why ? MIRROR_SERVICES_FAILED : services[resource_get_pause(&m->r, &why)];
@@ -536,8 +536,8 @@ static void stop_helper(struct mirror_resource *m)
 static int spawn_helper(struct mirror_resource *m)
 {
         static char text[MIRROR_IPC_MESSAGE_MAX];
-        char path[PROGRAM_PATH_SIZE], *argv[] = {path, NULL},
-                                      *env[] = {CHILD_PATH_VARIABLE, "LANG=C.UTF-8", NULL};
+        char path[PROGRAM_PATH_SIZE], *argv[] = {path, nullptr},
+                                      *env[] = {CHILD_PATH_VARIABLE, "LANG=C.UTF-8", nullptr};
         const struct child_setup program = {.argv = argv, .environment = env, .stdin_fd = -1};
 
         if (!program_find_helper(&m->r.context->setup, "haven-mirror", path))
@@ -737,7 +737,7 @@ static const char *mirror_resource_status_name(const struct resource *r)
 
         return r->state == RESOURCE_STOPPED && m->has_status && m->status.role == MIRROR_ROLE_REPLICA
                        ? "follows"
-                       : NULL;
+                       : nullptr;
 }
 
 bool mirror_is_recovering(const struct resource *r)

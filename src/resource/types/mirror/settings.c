@@ -4,8 +4,8 @@
 #include "config/resource_section.h"
 #include "config/validate/validate.h"
 
-static const char *const mirror_owner_modes[] = {"number", "name", NULL};
-static const char *const mirror_security_modes[] = {"report", "replicate", NULL};
+static const char *const mirror_owner_modes[] = {"number", "name", nullptr};
+static const char *const mirror_security_modes[] = {"report", "replicate", nullptr};
 
 static const struct config_setting settings_table[] = {
         {"mirror", "loss", &value_type_span, .offset = RESOURCE_FIELD(mirror.loss), .max = 30 * DAY,

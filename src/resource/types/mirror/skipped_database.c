@@ -40,8 +40,8 @@ static int read_note(const struct mirror_resource *m, const char **ret_text)
 {
         const struct engine_setup *setup = &m->r.context->setup;
         char name[MIRROR_NOTE_NAME_SIZE], node[NAME_SIZE];
-        const char *note = setup->notes ? setup->notes->get(setup->user, format_name(m, name)) : NULL;
-        const char *space = note ? strchr(note, ' ') : NULL;
+        const char *note = setup->notes ? setup->notes->get(setup->user, format_name(m, name)) : nullptr;
+        const char *space = note ? strchr(note, ' ') : nullptr;
 
         if (!space)
                 return -1;

@@ -85,7 +85,7 @@ static const char *read_stop_position_note(const struct mirror_resource *m)
         char name[MIRROR_NOTE_NAME_SIZE];
 
         format_stop_note_name(m, name);
-        return setup->notes ? setup->notes->get(setup->user, name) : NULL;
+        return setup->notes ? setup->notes->get(setup->user, name) : nullptr;
 }
 
 static int write_stop_position_note(const struct mirror_resource *m, const char *text)

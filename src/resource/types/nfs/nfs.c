@@ -13,7 +13,7 @@
 static void add_state_directory_parameter(struct variable_list *list, const struct config_group *g,
                                           const struct config_resource *c)
 {
-        const struct config_resource *disk = g ? config_first_filesystem(g) : NULL;
+        const struct config_resource *disk = g ? config_first_filesystem(g) : nullptr;
 
         if (c->nfs.state_directory[0])
                 variable_list_add(list, "state=%s", c->nfs.state_directory);

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-static const char *const schema_nfs_squash_modes[] = {"root", "all", "none", NULL};
+static const char *const schema_nfs_squash_modes[] = {"root", "all", "none", nullptr};
 
 static const struct config_setting settings_table[] = {
         {"nfs", "export", &value_type_exports, .is_list = true, .required = true,

@@ -118,14 +118,14 @@ const char *crm_tools_get_attribute(const struct resource_context *context, cons
         format_attribute_key(node, name, full);
         const char *text = crm_tools_get_note(context, "%s", full);
         if (!text || !strchr(text, ' '))
-                return NULL;
+                return nullptr;
         text_copy(value, sizeof(value), text);
         size_t n = strcspn(value, " ");
         bool ever = n == strlen(LIFETIME_FOREVER) && strncmp(value, LIFETIME_FOREVER, n) == 0;
         return ever || (was_set_since_havend_start(context, node, value, n) &&
                         !is_named_node_offline(context, node))
                        ? value + n + 1
-                       : NULL;
+                       : nullptr;
 }
 
 static int set_attribute(const struct resource_context *context, const char *lifetime, const char *node,
@@ -136,7 +136,7 @@ static int set_attribute(const struct resource_context *context, const char *lif
 
         format_attribute_key(node, name, full);
         if (!value)
-                return context->setup.notes->put(context->setup.user, full, NULL);
+                return context->setup.notes->put(context->setup.user, full, nullptr);
         if (strcmp(lifetime, LIFETIME_FOREVER) != 0 && strcmp(node, "*") != 0)
                 stamp = crm_tools_get_note(context, BOOT_NOTE, node);
         text_format(text, sizeof(text), "%s %s", stamp ? stamp : "0", value);
@@ -241,7 +241,7 @@ static void handle_query(struct crm_query *query)
                         query->is_waiting = true;
         } else if (strcmp(field[0], "put") == 0 || strcmp(field[0], "drop") == 0) {
                 int error = set_attribute(context, field[3], field[1], field[2],
-                                          field[0][0] == 'p' ? field[4] : NULL);
+                                          field[0][0] == 'p' ? field[4] : nullptr);
                 if (error)
                         send_reply(query, "error\n%s", strerror(-error));
                 else
@@ -305,7 +305,7 @@ static void on_query_readable(void *user, int events)
 static void on_connection(void *user, int events)
 {
         struct crm_tools *t = user;
-        int fd = accept4(t->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+        int fd = accept4(t->fd, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
 
         for (size_t i = 0; fd != -1 && i < QUERIES_MAX; i++) {
                 struct crm_query *query = &t->queries[i];
@@ -402,5 +402,5 @@ const char *crm_tools_directory_for_agent(const struct resource *r)
 {
         return r->config.kind == RESOURCE_OCF && crm_tools_open(r->context) == 0
                        ? r->context->crm_tools->directory
-                       : NULL;
+                       : nullptr;
 }

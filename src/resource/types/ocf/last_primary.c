@@ -41,7 +41,7 @@ int last_primary_get(const struct promotable_resource *p)
 static void set_last_primary(const struct promotable_resource *p, int node)
 {
         if (last_primary_get(p) != node)
-                crm_tools_put_note(p->r.context, node < 0 ? NULL : promotable_node_name(p, node),
+                crm_tools_put_note(p->r.context, node < 0 ? nullptr : promotable_node_name(p, node),
                                    PRIMARY_NOTE, p->r.config.name);
 }
 
@@ -63,7 +63,7 @@ void last_primary_begin(struct promotable_resource *p)
 {
         p->primary_epoch = get_history(p).last_run;
         if (last_primary_is_loss_accepted(p))
-                set_wait_note(p, NULL);
+                set_wait_note(p, nullptr);
 }
 
 void last_primary_record(struct promotable_resource *p, int primary)
@@ -145,7 +145,7 @@ void last_primary_publish_wait(const struct promotable_resource *p)
         bool waits = p->role == ROLE_UNPROMOTED && find_awaited_node(p) >= 0;
 
         if (last_primary_is_loss_accepted(p) ? has_primary : has_wait_note(p, WAITING) != waits)
-                set_wait_note(p, waits ? WAITING : NULL);
+                set_wait_note(p, waits ? WAITING : nullptr);
 }
 
 static void format_remedy(const struct promotable_resource *p, int awaited,
@@ -167,7 +167,7 @@ const char *last_primary_wait_reason(struct promotable_resource *p)
         if (node < 0)
                 return promotion_is_restarted(p) && !s->notes->is_synced(s->user)
                                ? "the other nodes have not reported their last primary yet"
-                               : NULL;
+                               : nullptr;
         format_remedy(p, node, remedy);
         text_format(p->text, sizeof(p->text), "%s might have newer data; %s", promotable_node_name(p, node),
                     remedy);

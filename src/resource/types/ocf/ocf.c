@@ -102,7 +102,7 @@ static char **build_environment(const struct program_resource *p, struct agent_c
         text_copy(own.action, sizeof(own.action), call->action);
         char **clone = ocf_notify_build_environment(&p->r, notification ? notification : &own);
         call->extra_env = clone;
-        char **env = clone ? agent_build_environment(call) : NULL;
+        char **env = clone ? agent_build_environment(call) : nullptr;
         argv_free(clone);
         return env;
 }
@@ -110,8 +110,8 @@ static char **build_environment(const struct program_resource *p, struct agent_c
 static void cancel_executable_check(struct ocf_resource *o)
 {
         executable_check_cancel(o->executable_check);
-        o->executable_check = NULL;
-        o->deferred = NULL;
+        o->executable_check = nullptr;
+        o->deferred = nullptr;
 }
 
 static enum program_action current_action(const struct resource *r)
@@ -230,7 +230,7 @@ static int spawn_agent(struct ocf_resource *o, struct agent_call *call,
         struct action_request request = *want;
 
         agent_create_temp_directory();
-        request.argv = (char *[]){o->path, (char *)call->action, NULL};
+        request.argv = (char *[]){o->path, (char *)call->action, nullptr};
         request.env = build_environment(&o->p, call, notification);
         int error = request.env ? program_spawn_action(&o->p, &request) : -ENOMEM;
         argv_free((char **)request.env);
@@ -246,7 +246,7 @@ static int run_agent(struct program_resource *p, enum program_action action, str
                                   .interval =
                                           p->step == PROGRAM_MONITORING ? monitor_interval(p) : SPAN_ZERO};
 
-        return spawn_agent((struct ocf_resource *)p, &call, NULL, want);
+        return spawn_agent((struct ocf_resource *)p, &call, nullptr, want);
 }
 
 /* Called when the agent's metadata has arrived, or has taken too long to wait for. Resumes an operation that
@@ -273,7 +273,7 @@ static void start_after_executable_check(void *user, int error)
         struct ocf_resource *o = user;
         struct resource *r = &o->p.r;
 
-        o->executable_check = NULL;
+        o->executable_check = nullptr;
         if (error && builtin_agents[r->config.kind].program)
                 resource_report(r, RESOURCE_EV_START_REFUSED, "%s is not installed",
                                 builtin_agents[r->config.kind].program);
@@ -381,7 +381,7 @@ static void probe_after_executable_check(void *user, int error)
 {
         struct ocf_resource *o = user;
 
-        o->executable_check = NULL;
+        o->executable_check = nullptr;
         ocf_probe_start_timing(&o->probe);
         if (!error)
                 error = program_run_action(&o->p, PROGRAM_PROBING, PROGRAM_PROBE);
@@ -445,7 +445,7 @@ static void on_adjustment_done(struct ocf_resource *o, const struct action_resul
 {
         char text[PROGRAM_TEXT_SIZE];
         const char *error =
-                action_succeeded(result) ? NULL : describe_result(&o->p, PROGRAM_START, result, text);
+                action_succeeded(result) ? nullptr : describe_result(&o->p, PROGRAM_START, result, text);
 
         if (!error && text_list_contains("promote,demote", o->adjustment))
                 o->promoted = strcmp(o->adjustment, "promote") == 0;
@@ -486,7 +486,7 @@ void ocf_abort_action(struct resource *r)
         if (o->p.step == PROGRAM_MONITORING) {
                 o->p.step = PROGRAM_ADJUSTING;
                 o->adjustment = "monitor";
-                o->on_adjusted = NULL;
+                o->on_adjusted = nullptr;
         }
         if (o->p.step == PROGRAM_ADJUSTING || o->p.step == PROGRAM_STARTING)
                 action_terminate(o->p.action);
@@ -519,7 +519,7 @@ void ocf_kill_if_unresponsive(struct resource *r)
 
         if (p->is_unresponsive && liveness_cgroup_is_populated(p->cgroup)) {
                 resource_cgroup_kill(p->cgroup);
-                resource_report_kill(r, NULL, "the server does not answer");
+                resource_report_kill(r, nullptr, "the server does not answer");
         }
         p->is_unresponsive = false;
 }
@@ -542,8 +542,8 @@ void ocf_stop_detached(struct resource *r)
 {
         struct ocf_resource *o = as_ocf_resource(r);
         struct agent_call call = {.action = "stop", .timeout = action_timeout(&o->p, PROGRAM_STOP)};
-        struct action_request want = {.argv = (char *[]){o->path, "stop", NULL},
-                                      .env = build_environment(&o->p, &call, NULL),
+        struct action_request want = {.argv = (char *[]){o->path, "stop", nullptr},
+                                      .env = build_environment(&o->p, &call, nullptr),
                                       .cgroup = o->p.cgroup,
                                       .timeout = call.timeout};
 
@@ -572,7 +572,7 @@ static void stop_after_executable_check(void *user, int error)
         bool seen = resource_was_seen_running(&p->r);
         char text[PROGRAM_TEXT_SIZE];
 
-        o->executable_check = NULL;
+        o->executable_check = nullptr;
         if (error == -ENOENT && !seen && !liveness_cgroup_is_populated(p->cgroup)) {
                 program_report_stopped(p, "the agent is not installed");
                 return;
@@ -700,7 +700,7 @@ static bool reload_pending_parameters(struct program_resource *p)
         if (!o->new_parameters)
                 return false;
         ocf_reload_commit_parameters(&p->r, &o->new_parameters);
-        ocf_run_action(&p->r, RELOAD_ACTION, action_timeout(p, PROGRAM_START), NULL, NULL);
+        ocf_run_action(&p->r, RELOAD_ACTION, action_timeout(p, PROGRAM_START), nullptr, nullptr);
         return true;
 }
 
@@ -737,7 +737,7 @@ bool ocf_report_agent_problems(struct resource *r, const struct problem_sink *to
                 problem_raise(to, &problem_resource_degraded, "the resource is running, but degraded: %s",
                               r->text);
         return prerequisites_check(&o->prerequisites, r,
-                                   &(struct prerequisite){PREREQUISITE_PROGRAM, o->path}, 1, to) != NULL;
+                                   &(struct prerequisite){PREREQUISITE_PROGRAM, o->path}, 1, to) != nullptr;
 }
 
 static const struct program_ops ocf_program_ops = {
@@ -788,15 +788,23 @@ static void ocf_resource_report_problems(struct resource *r, const struct proble
 
 #define OCF_RESOURCE_OPS(called, processes)                                                                  \
         {                                                                                                    \
-                .name = (called), .size = sizeof(struct ocf_resource), .init = ocf_resource_init,            \
-                .destroy = ocf_resource_destroy, .start = ocf_resource_start, .stop = ocf_resource_stop,     \
-                .probe = ocf_resource_probe, .on_timeout = ocf_resource_on_timeout,                          \
-                .set_ready = ocf_resource_set_ready, .reconfigure = ocf_resource_reconfigure,                \
-                .check_now = program_run_health_check_now, .report_problems = ocf_resource_report_problems,  \
-                .can_reload = ocf_resource_can_reload, .get_processes = (processes),                         \
+                .name = (called),                                                                            \
+                .size = sizeof(struct ocf_resource),                                                         \
+                .init = ocf_resource_init,                                                                   \
+                .destroy = ocf_resource_destroy,                                                             \
+                .start = ocf_resource_start,                                                                 \
+                .stop = ocf_resource_stop,                                                                   \
+                .probe = ocf_resource_probe,                                                                 \
+                .on_timeout = ocf_resource_on_timeout,                                                       \
+                .set_ready = ocf_resource_set_ready,                                                         \
+                .reconfigure = ocf_resource_reconfigure,                                                     \
+                .check_now = program_run_health_check_now,                                                   \
+                .report_problems = ocf_resource_report_problems,                                             \
+                .can_reload = ocf_resource_can_reload,                                                       \
+                .get_processes = (processes),                                                                \
         }
 
 const struct resource_ops resource_ops_ocf = OCF_RESOURCE_OPS("ocf", program_get_processes);
-const struct resource_ops resource_ops_filesystem = OCF_RESOURCE_OPS("filesystem", NULL);
-const struct resource_ops resource_ops_nfs = OCF_RESOURCE_OPS("nfs", NULL);
-const struct resource_ops resource_ops_gluster = OCF_RESOURCE_OPS("gluster", NULL);
+const struct resource_ops resource_ops_filesystem = OCF_RESOURCE_OPS("filesystem", nullptr);
+const struct resource_ops resource_ops_nfs = OCF_RESOURCE_OPS("nfs", nullptr);
+const struct resource_ops resource_ops_gluster = OCF_RESOURCE_OPS("gluster", nullptr);

@@ -50,7 +50,7 @@ static void end_metadata_wait(void *user)
 {
         struct ocf_metadata *metadata = user;
 
-        metadata->slow = metadata->query != NULL;
+        metadata->slow = metadata->query != nullptr;
         metadata->pending = false;
         loop_timer_cancel(metadata->wait_timer);
         metadata->on_change(metadata->user);
@@ -118,7 +118,7 @@ static void on_query_done(void *user, const struct action_result *result)
 {
         struct ocf_metadata *metadata = user;
 
-        metadata->query = NULL;
+        metadata->query = nullptr;
         parse_query_output(metadata, result);
         end_metadata_wait(metadata);
 }
@@ -132,8 +132,8 @@ void ocf_metadata_query(struct ocf_metadata *metadata)
                 return;
         metadata->queried = true;
         snprintf(root, sizeof(root), "OCF_ROOT=%s", agent_root_directory());
-        struct action_request want = {.argv = (char *[]){path, "times", (char *)metadata->agent, NULL},
-                                      .env = (char *[]){root, NULL},
+        struct action_request want = {.argv = (char *[]){path, "times", (char *)metadata->agent, nullptr},
+                                      .env = (char *[]){root, nullptr},
                                       .cgroup = "",
                                       .timeout = QUERY_TIMEOUT};
         int error = action_run(metadata->setup->loop, &want, on_query_done, metadata, &metadata->query);
@@ -224,7 +224,7 @@ int ocf_reload_stage_parameters(const struct resource *r, const struct config_re
         bool same = resource_matches_config(r, config);
 
         argv_free(*pending);
-        *pending = same ? NULL : resource_strv_copy(config->ocf.parameters);
+        *pending = same ? nullptr : resource_strv_copy(config->ocf.parameters);
         return same || *pending ? 0 : -ENOMEM;
 }
 
@@ -234,5 +234,5 @@ void ocf_reload_commit_parameters(struct resource *r, char ***pending)
                 return;
         argv_free(r->config.ocf.parameters);
         r->config.ocf.parameters = *pending;
-        *pending = NULL;
+        *pending = nullptr;
 }

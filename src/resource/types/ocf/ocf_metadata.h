@@ -14,8 +14,9 @@ typedef void ocf_metadata_ready_fn(void *user);
 /* Creates the object that holds an OCF agent's recommended timeouts, without reading the metadata yet.
  * `agent` is a name such as "heartbeat:IPaddr2", or "" for a resource without metadata. `agent` and `setup`
  * are not copied and must remain valid. Returns 0 or a negative errno. */
-[[nodiscard]] int ocf_metadata_new(const struct engine_setup *setup, const char *agent, ocf_metadata_ready_fn *on_change,
-                     void *user, struct ocf_metadata **ret_metadata);
+[[nodiscard]] int ocf_metadata_new(const struct engine_setup *setup, const char *agent,
+                                   ocf_metadata_ready_fn *on_change, void *user,
+                                   struct ocf_metadata **ret_metadata);
 void ocf_metadata_free(struct ocf_metadata *metadata);
 /* Starts reading the OCF agent's metadata in the background, unless that has already been started. */
 void ocf_metadata_query(struct ocf_metadata *metadata);

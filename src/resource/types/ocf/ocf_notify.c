@@ -78,7 +78,7 @@ void ocf_notify_send_post(const struct resource *r, struct ocf_operation *o)
 void ocf_notify_end(const struct resource *r, struct ocf_operation *o)
 {
         crm_tools_put_note(r->context, "", OPERATION_NOTE, r->config.name, local_node_name(r));
-        o->action = NULL;
+        o->action = nullptr;
         o->is_post = o->has_run = false;
 }
 
@@ -111,7 +111,7 @@ bool ocf_notify_find_pending(const struct resource *r, struct ocf_notification *
                 const char *node = r->context->setup.config->node[g->node[i]].name;
                 const char *text = is_online(r, g->node[i]) ? crm_tools_get_note(r->context, OPERATION_NOTE,
                                                                                  r->config.name, node)
-                                                            : NULL;
+                                                            : nullptr;
                 if (!text ||
                     sscanf(text, "%31s %7s %15s %899[^\n]", ret_notification->serial, ret_notification->type,
                            ret_notification->action, ret_notification->previous_roles) != 4)

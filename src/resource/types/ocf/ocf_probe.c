@@ -85,7 +85,7 @@ static void on_probe_done(void *user, const struct action_result *result)
 {
         struct ocf_probe *probe = user;
 
-        probe->action = NULL;
+        probe->action = nullptr;
         ocf_probe_record_result(probe, result);
 }
 
@@ -105,7 +105,7 @@ static int start_probe(struct ocf_probe *probe)
         config.ocf.check_level = 0; /* Higher check levels might write data. */
         agent_create_temp_directory();
         ocf_probe_start_timing(probe);
-        struct action_request want = {.argv = (char *[]){(char *)probe->agent, "monitor", NULL},
+        struct action_request want = {.argv = (char *[]){(char *)probe->agent, "monitor", nullptr},
                                       .env = agent_build_environment(&call),
                                       .cgroup = "",
                                       .timeout = call.timeout};

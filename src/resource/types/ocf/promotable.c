@@ -185,14 +185,14 @@ static const char *promotable_status_name(const struct resource *r)
         bool inactive = r->state == RESOURCE_STOPPED || r->state == RESOURCE_UNKNOWN;
 
         return inactive && ((const struct promotable_resource *)r)->role == ROLE_UNPROMOTED ? "follows"
-                                                                                            : NULL;
+                                                                                            : nullptr;
 }
 
 static const char *promotable_status_detail(const struct resource *r)
 {
         const struct promotable_resource *p = (const struct promotable_resource *)r;
 
-        return p->detail[0] && (!r->text[0] || r->state == RESOURCE_STOPPED) ? p->detail : NULL;
+        return p->detail[0] && (!r->text[0] || r->state == RESOURCE_STOPPED) ? p->detail : nullptr;
 }
 
 /* The problem belongs to the group, so that it is in effect on a node before that node becomes the primary. */

@@ -84,7 +84,7 @@ static void on_unexpected_state(struct promotable_resource *p, const char *text)
         /* Some agents demote a server by stopping it. */
         bool expected = p->demoted && p->role == ROLE_FAILED && p->change == CHANGE_DEMOTE;
 
-        if (!record_failure(p, RESOURCE_STARTED, RESOURCE_EV_FAILED, NULL, text) && !expected)
+        if (!record_failure(p, RESOURCE_STARTED, RESOURCE_EV_FAILED, nullptr, text) && !expected)
                 promotable_notice(p, "the local instance %s; %s", text,
                                   promotable_is_replica_in_maintenance(p)
                                           ? "not recovering it during maintenance"
@@ -309,10 +309,10 @@ static void run_change(struct promotable_resource *p)
                 break;
         case CHANGE_PROMOTE:
                 p->demoted = false;
-                ocf_run_action(i, "promote", ocf_action_timeout(i, PROGRAM_START), NULL, on_promote_done);
+                ocf_run_action(i, "promote", ocf_action_timeout(i, PROGRAM_START), nullptr, on_promote_done);
                 break;
         case CHANGE_DEMOTE:
-                ocf_run_action(i, "demote", ocf_action_timeout(i, PROGRAM_STOP), NULL, on_demote_done);
+                ocf_run_action(i, "demote", ocf_action_timeout(i, PROGRAM_STOP), nullptr, on_demote_done);
                 break;
         case CHANGE_STOP:
                 if (p->role == ROLE_FAILED)
@@ -433,9 +433,9 @@ static bool report_queued_event(struct promotable_resource *p)
 static const char *ineligible_reason(struct promotable_resource *p)
 {
         if (!p->should_run || p->role == ROLE_PROMOTED || p->role == ROLE_UNKNOWN)
-                return NULL;
+                return nullptr;
         if (p->role == ROLE_UNPROMOTED)
-                return promotion_election_phase(p) == ELECTION_NONE ? promotion_blocked_reason(p) : NULL;
+                return promotion_election_phase(p) == ELECTION_NONE ? promotion_blocked_reason(p) : nullptr;
         return p->start_failures > 0 && !promotion_is_crashed_last_primary(p)
                        ? p->failure_reason
                        : promotion_start_blocked_reason(p);
@@ -476,7 +476,7 @@ static bool report_start_result(struct promotable_resource *p)
         bool refuses = ocf_replication_is_accepted_target(p) && ocf_replication_is_current(p) &&
                        p->change == CHANGE_NONE &&
                        promotable_has_elapsed(p->started_at, TARGET_PROMOTION_WAIT);
-        const char *why = late || refuses ? ineligible_reason(p) : NULL;
+        const char *why = late || refuses ? ineligible_reason(p) : nullptr;
         if (why)
                 return report(p, RESOURCE_EV_START_REFUSED, "cannot be promoted: ", why);
         return late && report(p, RESOURCE_EV_START_FAILED, "", "the start timed out");
@@ -504,7 +504,7 @@ static bool report_operation_result(struct promotable_resource *p)
 
 static void update_status_detail(struct promotable_resource *p)
 {
-        const char *why = p->r.ineligible ? ineligible_reason(p) : NULL;
+        const char *why = p->r.ineligible ? ineligible_reason(p) : nullptr;
         const char *state = !is_running(p)                   ? ""
                             : p->server == AGENT_SERVER_NONE ? "replication is not verified"
                             : p->role == ROLE_PROMOTED       ? ""

@@ -105,7 +105,7 @@ static void set_request(struct promotable_resource *p, bool wanted)
 
         p->replication.requested_at = wanted ? instant_now() : INSTANT_LONG_AGO;
         text_format(serial, sizeof(serial), "%llx", (unsigned long long)p->replication.requested_at.us);
-        promotion_set_attribute(p, REQUEST_ATTRIBUTE, wanted ? serial : NULL);
+        promotion_set_attribute(p, REQUEST_ATTRIBUTE, wanted ? serial : nullptr);
 }
 
 int ocf_replication_find_demoted_node(const struct promotable_resource *p)
@@ -147,7 +147,7 @@ static void on_query_done(void *user, const struct action_result *result)
 
         bool was_unknown = strcmp(s->position.history, UNKNOWN_HISTORY) == 0, had_copy = s->has_copy;
 
-        s->query = NULL;
+        s->query = nullptr;
         s->query_ended = instant_now();
         s->answered = s->query_started;
         s->timed_out = !ok && promotable_has_elapsed(s->query_started, QUERY_INTERVAL);
@@ -184,10 +184,11 @@ static void start_query(struct promotable_resource *p, const char *command, int 
         const struct engine_setup *setup = &p->r.context->setup;
         const struct agent_call call = {.resource = &p->r.config, .action = command, .node = ""};
         char path[PROGRAM_PATH_SIZE];
-        struct action_request want = {.argv = (char *[]){path, (char *)command, p->r.config.ocf.agent, NULL},
-                                      .env = agent_build_environment(&call),
-                                      .cgroup = "",
-                                      .timeout = QUERY_TIMEOUT};
+        struct action_request want = {
+                .argv = (char *[]){path, (char *)command, p->r.config.ocf.agent, nullptr},
+                .env = agent_build_environment(&call),
+                .cgroup = "",
+                .timeout = QUERY_TIMEOUT};
         int error = !want.env ? -ENOMEM : program_find_helper(setup, "haven-agent", path) ? 0 : -ENOENT;
 
         p->replication.requester = requester;
@@ -278,7 +279,7 @@ void ocf_replication_begin_handover(struct promotable_resource *p)
         p->replication.handover = HANDOVER_DUE;
         p->replication.has_target = false;
         for (int n = -1; (n = promotion_next_peer(p, n)) >= 0;)
-                p->replication.has_target |= read_request(p, n) != NULL;
+                p->replication.has_target |= read_request(p, n) != nullptr;
         p->replication.handover_deadline = instant_add(instant_now(), HANDOVER_TIMEOUT);
 }
 
@@ -286,7 +287,7 @@ void ocf_replication_begin_handover(struct promotable_resource *p)
 static bool is_awaited(const struct promotable_resource *p, int node)
 {
         if (p->replication.has_target)
-                return read_request(p, node) != NULL;
+                return read_request(p, node) != nullptr;
         if (promotion_get_standing(p, node) != STANDING_SURVIVOR)
                 return false;
         const char *reached = promotion_get_attribute(p, node, REACHED_ATTRIBUTE);
@@ -406,7 +407,7 @@ void ocf_replication_step(struct promotable_resource *p)
             (demoted == p->r.context->setup.self && (primary >= 0 || lost)))
                 write_note(p, -1, "");
         promotion_set_attribute(p, REACHED_ATTRIBUTE,
-                                ocf_replication_has_final_position(p) ? s->reached : NULL);
+                                ocf_replication_has_final_position(p) ? s->reached : nullptr);
         if (s->handover != HANDOVER_NONE)
                 step_handover(p);
         else if (p->role == ROLE_PROMOTED)

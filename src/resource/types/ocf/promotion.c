@@ -42,7 +42,7 @@ static long get_score(const struct promotable_resource *p, int node)
                 return SCORE_NONE;
         if (strcmp(text, "INFINITY") == 0 || strcmp(text, "+INFINITY") == 0)
                 return SCORE_INFINITY;
-        return strcmp(text, "-INFINITY") == 0 ? -SCORE_INFINITY : strtol(text, NULL, 10);
+        return strcmp(text, "-INFINITY") == 0 ? -SCORE_INFINITY : strtol(text, nullptr, 10);
 }
 
 static char get_role(const struct promotable_resource *p, int node)
@@ -69,7 +69,7 @@ static void correct_election(const struct promotable_resource *p, int primary)
         if (p->change == CHANGE_PROMOTE && !p->operation.has_run)
                 promotion_set_attribute(p, "master-", ELECTED_SCORE);
         else if (p->role == ROLE_UNPROMOTED && primary >= 0 && get_score(p, primary) >= 0)
-                promotion_set_attribute(p, "master-", NULL);
+                promotion_set_attribute(p, "master-", nullptr);
 }
 
 enum election_phase promotion_election_phase(const struct promotable_resource *p)
@@ -213,7 +213,7 @@ static bool has_deferred_too_long(struct promotable_resource *p)
 static const char *defer_to_survivor(struct promotable_resource *p)
 {
         if (p->standing >= STANDING_SURVIVOR)
-                return NULL;
+                return nullptr;
         for (int n = -1; (n = promotion_next_peer(p, n)) >= 0;) {
                 bool survivor = promotion_get_standing(p, n) == STANDING_SURVIVOR;
                 bool candidate = is_candidate(p, n) || (has_election(p) && get_role(p, n) == 'u');
@@ -226,7 +226,7 @@ static const char *defer_to_survivor(struct promotable_resource *p)
                         promotable_node_name(p, n), promotable_node_name(p, n));
                 return p->text;
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Some agents start a server as a primary for a moment, during which a replica could copy its empty data. */
@@ -234,7 +234,7 @@ const char *promotion_start_blocked_reason(struct promotable_resource *p)
 {
         if (promotion_find_primary(p) >= 0 ||
             ocf_replication_find_demoted_node(p) == p->r.context->setup.self)
-                return NULL;
+                return nullptr;
         for (int n = -1; !is_durable(p) && (n = promotion_next_peer(p, n)) >= 0;)
                 if (promotion_get_standing(p, n) == STANDING_STALE && !has_deferred_too_long(p))
                         return "a starting replica is still connected to this node";
@@ -245,7 +245,7 @@ static const char *compare_with_peers(struct promotable_resource *p, long own_sc
 {
         /* A replica with a higher score may be waiting for this instance. */
         if (p->server == AGENT_SERVER_REDIS && p->standing == STANDING_SURVIVOR && is_last_primary(p))
-                return NULL;
+                return nullptr;
         for (int n = -1; (n = promotion_next_peer(p, n)) >= 0;) {
                 int standing = promotion_get_standing(p, n);
                 if (standing > (int)p->standing && standing < STANDING_SURVIVOR &&
@@ -269,7 +269,7 @@ static const char *switchover_blocked_reason(struct promotable_resource *p)
                 return p->text;
         }
         return p->replication.target == TARGET_DECLINED ? "the replica has not caught up with the primary"
-                                                        : NULL;
+                                                        : nullptr;
 }
 
 const char *promotion_blocked_reason(struct promotable_resource *p)
@@ -286,7 +286,7 @@ const char *promotion_blocked_reason(struct promotable_resource *p)
         if (has_primary)
                 return switchover_blocked_reason(p);
         if (last_primary_is_loss_accepted(p))
-                return NULL;
+                return nullptr;
         const char *wait = last_primary_wait_reason(p);
         if (wait || complete)
                 return wait;
@@ -299,7 +299,7 @@ const char *promotion_blocked_reason(struct promotable_resource *p)
                 return p->text;
         }
         /* The target of a switchover outranks a higher score, which the demoted primary often keeps. */
-        return ocf_replication_is_accepted_target(p) ? NULL : compare_with_peers(p, score);
+        return ocf_replication_is_accepted_target(p) ? nullptr : compare_with_peers(p, score);
 }
 
 /* The scores of the other nodes count too, because some agents give a promotion score to only one of several

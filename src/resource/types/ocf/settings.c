@@ -54,7 +54,7 @@ static const char *conflict(const struct config_resource *a, const struct config
         if (share_node && strcmp(a->name, b->name) == 0)
                 return "OCF agents store their state under the resource name, so the name must be unique; "
                        "rename one of the two resources";
-        return NULL;
+        return nullptr;
 }
 
 static void mount_point(const struct config_resource *r, char path[static RESOURCE_PATH_SIZE])
@@ -70,7 +70,7 @@ static void mount_point(const struct config_resource *r, char path[static RESOUR
 
 static void print(const struct config *c, const struct config_resource *r, FILE *to)
 {
-        config_print_settings("ocf", NULL, r, c, "        ", to);
+        config_print_settings("ocf", nullptr, r, c, "        ", to);
         config_ocf_print_parameters(r, "        ", to);
 }
 

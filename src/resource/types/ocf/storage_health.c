@@ -71,7 +71,7 @@ static size_t parse_helper_problems(const char *output, struct helper_problem *l
         size_t count = 0;
 
         for (const char *at = output; at && count < capacity;
-             at = strchr(at, '\n') ? strchr(at, '\n') + 1 : NULL)
+             at = strchr(at, '\n') ? strchr(at, '\n') + 1 : nullptr)
                 if (text_starts_with(at, PROBLEM_LINE_PREFIX) &&
                     parse_helper_problem(at + strlen(PROBLEM_LINE_PREFIX), &list[count]))
                         count++;
@@ -202,7 +202,7 @@ const char *storage_health_untestable_parts(const struct config *config, const s
 
         if (starts_after_external_program(g, fs))
                 return is_encrypted ? "the device, LUKS key and mount point" : "the device and mount point";
-        return is_encrypted && !can_test_luks_key(config, g, fs) ? "the LUKS key" : NULL;
+        return is_encrypted && !can_test_luks_key(config, g, fs) ? "the LUKS key" : nullptr;
 }
 
 static void on_probe_done(void *user, const struct action_result *result)
@@ -210,7 +210,7 @@ static void on_probe_done(void *user, const struct action_result *result)
         struct storage_health *s = user;
         struct helper_problem f;
 
-        s->probe = NULL;
+        s->probe = nullptr;
         /* Ignore the result, because the resource has been started in the meantime. */
         if (!s->standby.running)
                 return;
@@ -244,7 +244,7 @@ static bool shares_nfs_port(const struct config *config, const struct resource *
 static char **build_probe_environment(const struct program_resource *p, const struct config_group *g)
 {
         const struct engine_setup *setup = &p->r.context->setup;
-        char *flags[4] = {NULL};
+        char *flags[4] = {nullptr};
         const struct agent_call call = {.resource = &p->r.config,
                                         .action = "ready",
                                         .node = setup->config->node[setup->self].name,
@@ -252,7 +252,7 @@ static char **build_probe_environment(const struct program_resource *p, const st
         size_t n = 0;
 
         if (p->r.config.kind == RESOURCE_NFS) {
-                flags[0] = shares_nfs_port(setup->config, &p->r) ? "HAVEN_PORT_SHARED=1" : NULL;
+                flags[0] = shares_nfs_port(setup->config, &p->r) ? "HAVEN_PORT_SHARED=1" : nullptr;
                 return nfs_build_environment(p, &call);
         }
         bool foreign = starts_after_external_program(g, &p->r.config);
@@ -272,7 +272,7 @@ static void start_readiness_probe(struct storage_health *s, const struct config_
 {
         char **environment = build_probe_environment(s->p, g);
         const struct action_request want = {
-                .argv = (char *[]){(char *)s->helper, "ready", NULL}, .env = environment, .cgroup = ""};
+                .argv = (char *[]){(char *)s->helper, "ready", nullptr}, .env = environment, .cgroup = ""};
         int error = environment ? action_run(s->p->r.context->setup.loop, &want, on_probe_done, s, &s->probe)
                                 : -ENOMEM;
 
@@ -311,7 +311,7 @@ static void check_prerequisites(struct storage_health *s, const struct problem_s
         const struct resource *r = &s->p->r;
         const struct config_resource *c = &r->config;
         struct prerequisite list[5] = {{PREREQUISITE_PROGRAM, s->helper}};
-        const char *packages = NULL;
+        const char *packages = nullptr;
         size_t count = 1;
 
         if (c->kind == RESOURCE_NFS) {
@@ -324,11 +324,11 @@ static void check_prerequisites(struct storage_health *s, const struct problem_s
                 list[count++] = (struct prerequisite){PREREQUISITE_DEVICE, "/dev/fuse"};
                 packages = "the package glusterfs-server";
         } else {
-                const char *key_command = c->filesystem.key_command ? c->filesystem.key_command[0] : NULL;
+                const char *key_command = c->filesystem.key_command ? c->filesystem.key_command[0] : nullptr;
                 list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, "/bin/mount"};
                 list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM,
                                                       c->filesystem.key[0] || key_command ? "/sbin/cryptsetup"
-                                                                                          : NULL};
+                                                                                          : nullptr};
                 list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, key_command};
                 list[count++] = (struct prerequisite){PREREQUISITE_FILE, c->filesystem.key};
         }
@@ -339,8 +339,8 @@ static void check_prerequisites(struct storage_health *s, const struct problem_s
 
 static void raise_mirrored_export_problem(const struct resource *r, struct problem_sink to)
 {
-        const struct config_group *g = r->config.kind == RESOURCE_NFS ? resource_find_group(r) : NULL;
-        const char *path = g ? config_nfs_mirrored_export(g, &r->config) : NULL;
+        const struct config_group *g = r->config.kind == RESOURCE_NFS ? resource_find_group(r) : nullptr;
+        const char *path = g ? config_nfs_mirrored_export(g, &r->config) : nullptr;
 
         to.node = "";
         if (path)

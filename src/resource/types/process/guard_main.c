@@ -124,7 +124,7 @@ static void open_journal(const char *name)
 {
         void *library = dlopen("libsystemd.so.0", RTLD_LAZY | RTLD_LOCAL);
         int (*stream)(const char *, int, int) =
-                library ? (int (*)(const char *, int, int))dlsym(library, "sd_journal_stream_fd") : NULL;
+                library ? (int (*)(const char *, int, int))dlsym(library, "sd_journal_stream_fd") : nullptr;
         int fd = stream ? stream(name, LOG_INFO, 0) : -1;
 
         if (fd < 0)
@@ -141,7 +141,7 @@ static void open_journal(const char *name)
 
         setsid();
         sigemptyset(&none);
-        sigprocmask(SIG_SETMASK, &none, NULL);
+        sigprocmask(SIG_SETMASK, &none, nullptr);
         /* The command must not inherit haven-core's protection from the OOM killer. */
         write_file("/proc/self/oom_score_adj", "0");
         if (g->user)
@@ -166,8 +166,8 @@ static void open_journal(const char *name)
 static void set_up_mount_namespace(void)
 {
         /* With MS_SLAVE, later mounts of the host are visible inside, but no mount propagates out. */
-        if (mount("", "/", NULL, MS_REC | MS_SLAVE, NULL) == -1 ||
-            mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) == -1)
+        if (mount("", "/", nullptr, MS_REC | MS_SLAVE, nullptr) == -1 ||
+            mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, nullptr) == -1)
                 print_error("cannot mount a private /proc: %s; using the host's /proc", strerror(errno));
 }
 
@@ -273,7 +273,7 @@ int main(int argc, char **argv)
         /* The kernel drops signals for an init process unless they are blocked or handled, so block them all
          * and read them from a signalfd. */
         sigfillset(&all);
-        sigprocmask(SIG_SETMASK, &all, NULL);
+        sigprocmask(SIG_SETMASK, &all, nullptr);
         int signals = signalfd(-1, &all, SFD_NONBLOCK | SFD_CLOEXEC);
         if (signals == -1 || fcntl(g.supervisor_fd, F_SETFD, FD_CLOEXEC) == -1) {
                 print_error(

@@ -100,14 +100,14 @@ static int process_resource_init(struct resource *r)
 static void release_process_handles(struct process_resource *p)
 {
         executable_check_cancel(p->executable_check);
-        p->executable_check = NULL;
+        p->executable_check = nullptr;
         resource_cgroup_waiter_free(p->cgroup_waiter);
-        p->cgroup_waiter = NULL;
+        p->cgroup_waiter = nullptr;
         if (p->resignal_timer)
                 loop_timer_cancel(p->resignal_timer);
         if (p->guard)
                 child_detach(p->guard);
-        p->guard = NULL;
+        p->guard = nullptr;
         p->pid = 0;
         p->frozen = false;
 }
@@ -206,7 +206,7 @@ static char **build_guard_argv(const struct process_resource *p, bool namespaces
                 n++;
         char **argv = calloc(n + GUARD_ARGS_MAX, sizeof(*argv));
         if (!argv)
-                return NULL;
+                return nullptr;
         argv[i++] = (char *)p->r.context->setup.guard_path;
         if (c->process.user[0]) {
                 argv[i++] = "-u";
@@ -395,7 +395,7 @@ static void on_executable_checked(void *user, int error)
         struct process_resource *p = user;
         struct resource *r = &p->r;
 
-        p->executable_check = NULL;
+        p->executable_check = nullptr;
         if (r->state != RESOURCE_STARTING)
                 p->check_valid_until =
                         error ? INSTANT_LONG_AGO : instant_add(instant_now(), EXECUTABLE_CHECK_TTL);
@@ -448,7 +448,7 @@ static void process_resource_freeze(struct resource *r)
         as_process_resource(r)->frozen = !error;
         resource_report_freeze_result(r, error == -ENOTSUP ? "cgroup version 2 is not available"
                                          : error           ? strerror(-error)
-                                                           : NULL);
+                                                           : nullptr);
 }
 
 static const char *process_resource_freeze_blocker(const struct resource *r)
@@ -541,7 +541,7 @@ static void on_guard_exit(void *user, int status)
         char how[CHILD_STATUS_TEXT_SIZE] = "exited";
         bool known = status != CHILD_STATUS_UNKNOWN;
 
-        p->guard = NULL;
+        p->guard = nullptr;
         if (known)
                 child_status_phrase(status, how);
         if (p->r.state == RESOURCE_STOPPING) {
@@ -589,7 +589,7 @@ static void send_stop_signal(void *user)
         int error = child_queue_signal(p->guard, signal_by_name(p->r.config.process.stop_signal));
 
         if (error && error != -ESRCH) {
-                resource_report_kill(&p->r, NULL, "its stop signal cannot be sent");
+                resource_report_kill(&p->r, nullptr, "its stop signal cannot be sent");
                 kill_all_processes(p);
         }
         if (may_be_initializing(p))
@@ -633,7 +633,7 @@ static bool process_resource_on_timeout(struct resource *r)
                 return true;
         }
         executable_check_cancel(p->executable_check);
-        p->executable_check = NULL;
+        p->executable_check = nullptr;
         if (r->state != RESOURCE_STOPPING)
                 return false;
         if (p->killed && p->kill_denied) {

@@ -23,7 +23,7 @@ static void finish(struct config_resource *r)
 
 static void validate(struct config_tree *t, const struct config *c, const struct config_resource *r)
 {
-        const char *why = r->realserver.ip.family ? config_host_address_error(&r->realserver.ip) : NULL;
+        const char *why = r->realserver.ip.family ? config_host_address_error(&r->realserver.ip) : nullptr;
 
         if (why)
                 config_error(t, r->place, "realserver %s %s", r->name, why);
@@ -40,7 +40,7 @@ static const char *conflict(const struct config_resource *a, const struct config
         if (share_node && a->realserver.ip.family && ip_equal(&b->realserver.ip, &a->realserver.ip))
                 return "stopping either resource would remove the address that the other still needs; remove "
                        "one of the two definitions";
-        return NULL;
+        return nullptr;
 }
 
 static bool same_instance(const struct config_resource *a, const struct config_resource *b)

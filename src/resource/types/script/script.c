@@ -35,7 +35,7 @@ static void cancel_executable_check(struct resource *r)
         struct script_resource *s = (struct script_resource *)r;
 
         executable_check_cancel(s->executable_check);
-        s->executable_check = NULL;
+        s->executable_check = nullptr;
 }
 
 static int start_executable_check(struct program_resource *p, executable_check_fn *on_found)
@@ -158,7 +158,7 @@ static void start_after_executable_check(void *user, int error)
 {
         struct program_resource *p = user;
 
-        ((struct script_resource *)p)->executable_check = NULL;
+        ((struct script_resource *)p)->executable_check = nullptr;
         if (error) {
                 resource_report(&p->r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s",
                                 p->r.config.script.argv[0], strerror(-error));
@@ -196,7 +196,7 @@ static void stop_after_executable_check(void *user, int error)
 {
         struct program_resource *p = user;
 
-        ((struct script_resource *)p)->executable_check = NULL;
+        ((struct script_resource *)p)->executable_check = nullptr;
         if (error == -ENOENT && resource_was_seen_running(&p->r))
                 program_report_stop_failed(
                         p,

@@ -2,7 +2,7 @@
 #include "base/text.h"
 #include "config/resource_section.h"
 
-static const char *const schema_script_styles[] = {"lsb", "heartbeat", NULL};
+static const char *const schema_script_styles[] = {"lsb", "heartbeat", nullptr};
 
 static const struct config_setting settings_table[] = {
         {"script", "command", &value_type_command, .required = true, .offset = RESOURCE_FIELD(script.argv),

@@ -17,7 +17,7 @@
 static void run_query(struct service_resource *s, char *const *argv, action_done_fn *on_done)
 {
         const struct action_request request = {.argv = argv,
-                                               .env = (char *[]){CHILD_PATH_VARIABLE, "LC_ALL=C", NULL},
+                                               .env = (char *[]){CHILD_PATH_VARIABLE, "LC_ALL=C", nullptr},
                                                .cgroup = "",
                                                .timeout = QUERY_TIMEOUT};
 
@@ -29,7 +29,7 @@ static void on_name(void *user, const struct action_result *result)
 {
         struct unit_package *p = &((struct service_resource *)user)->package;
 
-        p->query = NULL;
+        p->query = nullptr;
         p->is_unknown = !action_succeeded(result);
         text_format(p->name, sizeof(p->name), "%.*s", (int)strcspn(result->output, ":, "), result->output);
 }
@@ -38,11 +38,11 @@ static void on_name(void *user, const struct action_result *result)
 static void on_status(void *user, const struct action_result *result)
 {
         struct service_resource *s = user;
-        time_t stopped_at = time(NULL) - span_to_ms(span_between(s->unstable_since, instant_now())) / 1000;
+        time_t stopped_at = time(nullptr) - span_to_ms(span_between(s->unstable_since, instant_now())) / 1000;
         long long unpacked_at;
         char status[32];
 
-        s->package.query = NULL;
+        s->package.query = nullptr;
         if (s->r.state == RESOURCE_STARTED && !s->r.maintenance &&
             sscanf(result->output, "%31s %lld", status, &unpacked_at) == 2 &&
             unpacked_at + STOP_MARGIN_S >= stopped_at &&
@@ -61,12 +61,12 @@ void service_query_package(struct service_resource *s)
         if (s->package.query || s->package.is_unknown)
                 return;
         if (!s->package.name[0])
-                run_query(s, (char *[]){"/usr/bin/dpkg-query", "--search", (char *)file, NULL}, on_name);
+                run_query(s, (char *[]){"/usr/bin/dpkg-query", "--search", (char *)file, nullptr}, on_name);
         else
                 run_query(s,
                           (char *[]){"/usr/bin/dpkg-query", "--show",
                                      "--showformat=${db:Status-Status} ${db-fsys:Last-Modified}\\n",
-                                     s->package.name, NULL},
+                                     s->package.name, nullptr},
                           on_status);
 }
 

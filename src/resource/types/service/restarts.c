@@ -96,5 +96,5 @@ const char *service_resource_status_name(const struct resource *r)
 {
         bool is_up = ((const struct service_resource *)r)->up;
 
-        return r->state == RESOURCE_STARTED && r->crashes > (is_up ? 1 : 0) ? "starting" : NULL;
+        return r->state == RESOURCE_STARTED && r->crashes > (is_up ? 1 : 0) ? "starting" : nullptr;
 }

@@ -74,7 +74,7 @@ static void service_resource_on_load_state(void *user, const char *load_state,
                 /* The systemd unit's program or user has changed, so discard the cached check that they
                  * exist. */
                 prerequisites_free(s->prerequisites);
-                s->prerequisites = NULL;
+                s->prerequisites = nullptr;
         }
         s->command = *command;
         /* systemd does not signal every change of FreezerState. */
@@ -95,7 +95,7 @@ static void check_unit_prerequisites(struct service_resource *s, const struct pr
         const struct unit_command *c = &s->command;
         const struct prerequisite list[] = {
                 {PREREQUISITE_USER, c->user},
-                {PREREQUISITE_PRE_START_MARKER, c->has_preparation ? s->r.config.service.unit : NULL},
+                {PREREQUISITE_PRE_START_MARKER, c->has_preparation ? s->r.config.service.unit : nullptr},
                 {PREREQUISITE_SYSTEMD_PROGRAM, c->program},
         };
 
@@ -157,7 +157,7 @@ static const char *why_no_longer_frozen(const struct service_resource *s,
                 return "has stopped while it was frozen";
         if (state->active_since != s->active_since)
                 return "was restarted while it was frozen";
-        return state->frozen ? NULL : "was thawed outside of haven, for example by 'systemctl reload'";
+        return state->frozen ? nullptr : "was thawed outside of haven, for example by 'systemctl reload'";
 }
 
 /* ---- Commands ---- */
@@ -283,14 +283,14 @@ static const char *service_resource_freeze_blocker(const struct resource *r)
         const struct service_resource *s = (const struct service_resource *)r;
 
         if (config_freeze_method(&r->config) == FREEZE_BY_STOP)
-                return NULL;
+                return nullptr;
         if (s->freeze_blocker)
                 return s->freeze_blocker;
         if (s->command.freeze_blocker)
                 return s->command.freeze_blocker;
         if (s->command.has_watchdog && !systemd_bus_has_version(r->context->bus, 257, 13))
                 return "the unit has WatchdogSec=, and systemd before 257.13 would abort it while it is frozen";
-        return r->state == RESOURCE_STARTED && s->exited ? "the unit has no running process" : NULL;
+        return r->state == RESOURCE_STARTED && s->exited ? "the unit has no running process" : nullptr;
 }
 
 /* Freezes the processes of the systemd unit. Reports a failure for a unit without a running process, such as
@@ -579,7 +579,7 @@ static void on_unit_state(void *user, const struct systemd_unit_state *state)
         unit_processes_update(s, state);
         if (state->timed_out && !s->timed_out && r->state == RESOURCE_STOPPING && s->command_sent &&
             s->last_command == SYSTEMD_STOP)
-                resource_report_kill(r, NULL, "it did not stop within the TimeoutStopSec= of its unit");
+                resource_report_kill(r, nullptr, "it did not stop within the TimeoutStopSec= of its unit");
         s->timed_out = state->timed_out;
         if (r->state == RESOURCE_STARTED && state->awaits_service)
                 return;
@@ -631,7 +631,7 @@ static void on_command_accepted(void *user, enum systemd_command what, const cha
         struct service_resource *s = user;
 
         if (what == SYSTEMD_FREEZE || what == SYSTEMD_THAW) {
-                on_freeze_or_thaw_reply(s, what, NULL);
+                on_freeze_or_thaw_reply(s, what, nullptr);
                 return;
         }
         s->command_answered = true;

@@ -55,7 +55,7 @@ static const char *conflict(const struct config_resource *a, const struct config
         if (share_node && same_instance(a, b))
                 return "both resources would start and stop the same systemd unit; remove one of the two "
                        "definitions";
-        return NULL;
+        return nullptr;
 }
 
 const struct resource_type resource_type_service = {

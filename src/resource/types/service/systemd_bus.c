@@ -103,7 +103,7 @@ static void release_slots(struct systemd_unit *u)
 static void disconnect_bus(struct systemd_bus *b, int error)
 {
         loop_watch_free(b->watch);
-        b->watch = NULL;
+        b->watch = nullptr;
         for (struct systemd_unit *u = b->units; u; u = u->next)
                 release_slots(u);
         b->job_match = b->lib.sd_bus_slot_unref(b->job_match);
@@ -140,7 +140,7 @@ static void process_messages(struct systemd_bus *b)
         if (b->processing)
                 return;
         b->processing = true;
-        while ((r = b->lib.sd_bus_process(b->bus, NULL)) > 0)
+        while ((r = b->lib.sd_bus_process(b->bus, nullptr)) > 0)
                 ;
         b->processing = false;
         if (r < 0)
@@ -175,15 +175,15 @@ static const char *find_changed_property(const struct libsystemd *lib, sd_bus_me
         const char *name, *value;
 
         if (lib->sd_bus_message_enter_container(m, 'a', "{sv}") <= 0)
-                return NULL;
+                return nullptr;
         while (lib->sd_bus_message_enter_container(m, 'e', "sv") > 0 &&
                lib->sd_bus_message_read(m, "s", &name) > 0) {
                 if (strcmp(name, wanted) == 0)
-                        return lib->sd_bus_message_read(m, "v", "s", &value) > 0 ? value : NULL;
+                        return lib->sd_bus_message_read(m, "v", "s", &value) > 0 ? value : nullptr;
                 if (lib->sd_bus_message_skip(m, "v") < 0 || lib->sd_bus_message_exit_container(m) < 0)
                         break;
         }
-        return NULL;
+        return nullptr;
 }
 
 /* systemd signals every state of a service: first with the Result, and then with the SubState. */
@@ -221,7 +221,7 @@ static int systemd_bus_subscribe_to_unit(struct systemd_unit *u)
         u->property_match = b->lib.sd_bus_slot_unref(u->property_match);
         return b->lib.sd_bus_match_signal_async(b->bus, &u->property_match, SYSTEMD_BUS_NAME, u->path,
                                                 PROPERTIES_INTERFACE, "PropertiesChanged",
-                                                on_properties_changed, NULL, u);
+                                                on_properties_changed, nullptr, u);
 }
 
 /* Distributions decorate the version, as in "257.13-1~deb13u1" or "v245.4-1.fc32". */
@@ -234,7 +234,7 @@ static int on_version_reply(sd_bus_message *m, void *user, sd_bus_error *ret_err
         if (b->lib.sd_bus_message_get_error(m) || b->lib.sd_bus_message_read(m, "v", "s", &version) <= 0)
                 return 0;
         b->major = (unsigned)strtoul(version + (version[0] == 'v'), &end, 10);
-        b->minor = *end == '.' ? (unsigned)strtoul(end + 1, NULL, 10) : 0;
+        b->minor = *end == '.' ? (unsigned)strtoul(end + 1, nullptr, 10) : 0;
         return 0;
 }
 
@@ -247,13 +247,13 @@ bool systemd_bus_has_version(const struct systemd_bus *b, unsigned major, unsign
  * least one client has subscribed. */
 static int subscribe_to_manager(struct systemd_bus *b)
 {
-        int r = b->lib.sd_bus_call_method_async(b->bus, NULL, SYSTEMD_BUS_NAME, MANAGER_PATH,
+        int r = b->lib.sd_bus_call_method_async(b->bus, nullptr, SYSTEMD_BUS_NAME, MANAGER_PATH,
                                                 PROPERTIES_INTERFACE, "Get", on_version_reply, b, "ss",
                                                 MANAGER_INTERFACE, "Version");
 
         if (r < 0)
                 return r;
-        return CALL_MANAGER(b, NULL, "Subscribe", NULL, NULL, NULL);
+        return CALL_MANAGER(b, nullptr, "Subscribe", nullptr, nullptr, nullptr);
 }
 
 /* Calls `on_reconnected` for every unit. A callback may free units. */
@@ -285,11 +285,11 @@ static int on_name_owner_changed(sd_bus_message *m, void *user, sd_bus_error *re
 static int add_signal_matches(struct systemd_bus *b)
 {
         int r = b->lib.sd_bus_match_signal_async(b->bus, &b->job_match, SYSTEMD_BUS_NAME, MANAGER_PATH,
-                                                 MANAGER_INTERFACE, "JobRemoved", on_job_removed, NULL, b);
+                                                 MANAGER_INTERFACE, "JobRemoved", on_job_removed, nullptr, b);
 
         if (r >= 0)
                 r = b->lib.sd_bus_add_match_async(b->bus, &b->name_owner_match, NAME_OWNER_CHANGED_MATCH,
-                                                  on_name_owner_changed, NULL, b);
+                                                  on_name_owner_changed, nullptr, b);
         if (r >= 0)
                 r = subscribe_to_manager(b);
         for (struct systemd_unit *u = b->units; u && r >= 0; u = u->next)
@@ -347,13 +347,13 @@ struct systemd_bus *systemd_bus_new(uv_loop_t *loop)
         struct systemd_bus *b = calloc(1, sizeof(*b));
 
         if (!b)
-                return NULL;
+                return nullptr;
         b->loop = loop;
         b->timer = loop_timer_new(loop, on_timer, b);
         if (b->timer)
                 return b;
         free(b);
-        return NULL;
+        return nullptr;
 }
 
 void systemd_bus_free(struct systemd_bus *b)
@@ -388,7 +388,7 @@ struct systemd_unit *systemd_unit_new(struct systemd_bus *b, const char *unit,
         struct systemd_unit *u = calloc(1, sizeof(*u) + strlen(unit) + 1);
 
         if (!u)
-                return NULL;
+                return nullptr;
         u->b = b;
         u->events = events;
         u->user = user;
@@ -427,7 +427,7 @@ static enum systemd_error classify_error(const char *name)
                 "org.freedesktop.DBus.Error.Timeout",
                 "org.freedesktop.DBus.Error.TimedOut",
                 "org.freedesktop.systemd1.ShuttingDown", /* D-Bus is stopping, and will come back. */
-                NULL};
+                nullptr};
         static char *const never[] = {"org.freedesktop.systemd1.NoSuchUnit",
                                       "org.freedesktop.systemd1.LoadFailed",
                                       "org.freedesktop.systemd1.UnitMasked",
@@ -436,7 +436,7 @@ static enum systemd_error classify_error(const char *name)
                                       "org.freedesktop.systemd1.JobTypeNotApplicable",
                                       "org.freedesktop.DBus.Error.InvalidArgs",
                                       "org.freedesktop.DBus.Error.AccessDenied",
-                                      NULL};
+                                      nullptr};
 
         /* While systemd is not on the bus, the D-Bus broker sends the error reply instead. An error beginning
          * with SPAWN_ERROR_PREFIX means that the broker tried to launch systemd and failed. These errors are
@@ -627,13 +627,13 @@ static int on_load_state(sd_bus_message *m, void *user, sd_bus_error *ret_error)
         /* This default remains if the unit name is invalid, because systemd then omits the unit from its
          * reply. */
         const char *load = "bad-name";
-        const char *path = NULL;
+        const char *path = nullptr;
 
         u->load_query = b->lib.sd_bus_slot_unref(u->load_query);
         if (error)
                 u->events->on_load_failed(u->user, error->message ? error->message : error->name);
-        else if (b->lib.sd_bus_message_read(m, "a(ssssssouso)", 1, NULL, NULL, &load, NULL, NULL, NULL, &path,
-                                            NULL, NULL, NULL) < 0)
+        else if (b->lib.sd_bus_message_read(m, "a(ssssssouso)", 1, nullptr, nullptr, &load, nullptr, nullptr,
+                                            nullptr, &path, nullptr, nullptr, nullptr) < 0)
                 u->events->on_load_failed(u->user, "cannot parse systemd's reply to a query about the unit");
         else if (strcmp(load, "loaded") != 0)
                 u->events->on_load_state(u->user, load, &(struct unit_command){0});
@@ -702,7 +702,7 @@ static int on_system_state_reply(sd_bus_message *m, void *user, sd_bus_error *re
  * it. If the connection is broken, that request reports the error. */
 static void query_system_state(struct systemd_bus *b)
 {
-        b->lib.sd_bus_call_method_async(b->bus, NULL, SYSTEMD_BUS_NAME, MANAGER_PATH, PROPERTIES_INTERFACE,
+        b->lib.sd_bus_call_method_async(b->bus, nullptr, SYSTEMD_BUS_NAME, MANAGER_PATH, PROPERTIES_INTERFACE,
                                         "Get", on_system_state_reply, b, "ss", MANAGER_INTERFACE,
                                         "SystemState");
 }
@@ -710,7 +710,7 @@ static void query_system_state(struct systemd_bus *b)
 /* Clears the unit's failure, and the count of starts that StartLimitBurst= limits. */
 static int reset_unit_failure(struct systemd_unit *u)
 {
-        return CALL_MANAGER(u->b, NULL, "ResetFailedUnit", NULL, NULL, "s", u->name);
+        return CALL_MANAGER(u->b, nullptr, "ResetFailedUnit", nullptr, nullptr, "s", u->name);
 }
 
 int systemd_unit_query_state(struct systemd_unit *u)
@@ -721,7 +721,7 @@ int systemd_unit_query_state(struct systemd_unit *u)
         if (r < 0)
                 return r;
         /* Do not replace a pending query: if changes arrived faster than replies, no query would finish. */
-        u->query_again = u->state_query != NULL;
+        u->query_again = u->state_query != nullptr;
         if (u->state_query)
                 return 0;
         u->state = (struct systemd_unit_state){0};
@@ -782,15 +782,16 @@ static int on_active_triggers_reply(sd_bus_message *m, void *user, sd_bus_error 
         if (has_failed && error == SYSTEMD_ERROR_UNREACHABLE)
                 return 0;
         bool has_list = !has_failed && lib->sd_bus_message_enter_container(m, 'a', "(ssssssouso)") > 0;
-        while (has_list && lib->sd_bus_message_read(m, "(ssssssouso)", &id, NULL, NULL, NULL, NULL, NULL,
-                                                    NULL, NULL, NULL, NULL) > 0) {
+        while (has_list &&
+               lib->sd_bus_message_read(m, "(ssssssouso)", &id, nullptr, nullptr, nullptr, nullptr, nullptr,
+                                        nullptr, nullptr, nullptr, nullptr) > 0) {
                 if (!text_has_word(u->triggers, id))
                         continue;
                 struct systemd_unit *trigger = find_unit(u->b, id);
                 if (trigger)
                         trigger->as_trigger = TRIGGER_STOPPED;
                 add_name(u->stopped_triggers, id);
-                CALL_MANAGER(u->b, NULL, "StopUnit", NULL, NULL, "ss", id, "replace");
+                CALL_MANAGER(u->b, nullptr, "StopUnit", nullptr, nullptr, "ss", id, "replace");
         }
         u->events->on_triggers_stopping(u->user);
         return 0;
@@ -813,7 +814,8 @@ static void restore_triggers(struct systemd_unit *u)
                 struct systemd_unit *trigger = find_unit(b, id);
                 if (trigger && trigger->as_trigger != TRIGGER_STOPPED)
                         continue;
-                handle_send_result(b, CALL_MANAGER(b, NULL, "StartUnit", NULL, NULL, "ss", id, "replace"));
+                handle_send_result(
+                        b, CALL_MANAGER(b, nullptr, "StartUnit", nullptr, nullptr, "ss", id, "replace"));
                 if (!trigger)
                         continue;
                 /* The reply to an earlier query would not show the start job. */
@@ -870,8 +872,8 @@ bool systemd_bus_is_machine_stopping(const struct systemd_bus *b)
 static void stop_out_of_order(struct systemd_bus *b, const char *unit)
 {
         if (b->bus)
-                handle_send_result(
-                        b, CALL_MANAGER(b, NULL, "StopUnit", NULL, NULL, "ss", unit, "ignore-dependencies"));
+                handle_send_result(b, CALL_MANAGER(b, nullptr, "StopUnit", nullptr, nullptr, "ss", unit,
+                                                   "ignore-dependencies"));
 }
 
 void systemd_bus_hasten_own_stop(struct systemd_bus *b)
@@ -942,7 +944,7 @@ void systemd_unit_delay_shutdown(struct systemd_unit *u, const char *lock)
         snprintf(about, sizeof(about), "Keeps %s running until haven stops it", u->name);
         /* clang-format off */
         handle_send_result(b, b->lib.sd_bus_call_method_async(
-                b->bus, NULL, SYSTEMD_BUS_NAME, MANAGER_PATH, MANAGER_INTERFACE, "StartTransientUnit", on_shutdown_delay_unit_reply, b,
+                b->bus, nullptr, SYSTEMD_BUS_NAME, MANAGER_PATH, MANAGER_INTERFACE, "StartTransientUnit", on_shutdown_delay_unit_reply, b,
                 properties, name, "fail", 10,
                 "Description", "s", about,
                 "DefaultDependencies", "b", 0, /* The default dependencies would pull in sysinit.target. */
@@ -967,6 +969,6 @@ void systemd_unit_request_unload(struct systemd_unit *u)
                 return;
         /* The unit that delays the shutdown refers to this one. */
         format_shutdown_delay_unit_name(u, name);
-        CALL_MANAGER(b, NULL, "StopUnit", NULL, NULL, "ss", name, "replace");
+        CALL_MANAGER(b, nullptr, "StopUnit", nullptr, nullptr, "ss", name, "replace");
         handle_send_result(b, reset_unit_failure(u));
 }

@@ -141,7 +141,7 @@ static const char *find_freeze_blocker(const struct property_parser *p)
                 return "freezing a unit requires systemd 246 or later";
         if (!p->can_freeze)
                 return "systemd cannot freeze a unit of this type";
-        return p->command->is_oneshot ? "the unit has Type=oneshot, and thus no running process" : NULL;
+        return p->command->is_oneshot ? "the unit has Type=oneshot, and thus no running process" : nullptr;
 }
 
 static const struct property {
@@ -175,7 +175,7 @@ static int exit_container(const struct property_parser *p)
         int r = 0;
 
         while (r >= 0 && (r = p->lib->sd_bus_message_at_end(p->m, false)) == 0)
-                r = p->lib->sd_bus_message_skip(p->m, NULL);
+                r = p->lib->sd_bus_message_skip(p->m, nullptr);
         return r < 0 ? r : p->lib->sd_bus_message_exit_container(p->m);
 }
 

@@ -24,4 +24,4 @@ struct unit_command {
 /* Extracts a systemd unit's program and user from `m`, the reply to the D-Bus method GetAll. Returns 0 or a
  * negative errno. */
 [[nodiscard]] int unit_command_read(const struct libsystemd *lib, struct sd_bus_message *m,
-                      struct unit_command *ret_command);
+                                    struct unit_command *ret_command);

@@ -22,7 +22,7 @@
 static void cancel_waiter(struct unit_processes *p)
 {
         resource_cgroup_waiter_free(p->waiter);
-        p->waiter = NULL;
+        p->waiter = nullptr;
 }
 
 static void cancel_script_action(struct unit_processes *p)
@@ -30,7 +30,7 @@ static void cancel_script_action(struct unit_processes *p)
         if (p->script_action)
                 action_kill(p->script_action);
         action_free(p->script_action);
-        p->script_action = NULL;
+        p->script_action = nullptr;
 }
 
 void unit_processes_cancel(struct unit_processes *p)
@@ -100,7 +100,7 @@ static void on_status(void *user, const struct action_result *result)
         struct service_resource *s = user;
         struct unit_processes *p = &s->processes;
 
-        p->script_action = NULL;
+        p->script_action = nullptr;
         p->has_passed_status |= action_succeeded(result);
         if (!p->is_unseen)
                 conclude(s, !action_succeeded(result) && !strcasestr(result->output, "usage"));
@@ -113,10 +113,10 @@ static void on_status(void *user, const struct action_result *result)
 /* Without the variables, Debian's and Red Hat's scripts pass the question on to systemd. */
 static void run_init_script(struct service_resource *s, char *action, span timeout, action_done_fn *on_done)
 {
-        const struct action_request request = {.argv = (char *[]){s->command.init_script, action, NULL},
+        const struct action_request request = {.argv = (char *[]){s->command.init_script, action, nullptr},
                                                .env = (char *[]){CHILD_PATH_VARIABLE, "LC_ALL=C",
                                                                  "SYSTEMCTL_SKIP_REDIRECT=1",
-                                                                 "_SYSTEMCTL_SKIP_REDIRECT=1", NULL},
+                                                                 "_SYSTEMCTL_SKIP_REDIRECT=1", nullptr},
                                                .cgroup = "",
                                                .timeout = timeout};
 
@@ -156,7 +156,7 @@ static void on_start_undone(void *user, const struct action_result *result)
         struct service_resource *s = user;
 
         (void)result; /* Many scripts fail if no daemon runs. */
-        s->processes.script_action = NULL;
+        s->processes.script_action = nullptr;
         s->processes.has_incomplete_start = false;
         systemd_unit_query_state(s->unit);
 }

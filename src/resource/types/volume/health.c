@@ -54,7 +54,7 @@ static const char *find_error(const struct volume_resource *v)
         for (size_t i = 0; i < ARRAY_SIZE(errors); i++)
                 if (errors[i][0])
                         return errors[i];
-        return NULL;
+        return nullptr;
 }
 
 /* Returns the work that must be finished before the group can fail over, or NULL. */
@@ -69,7 +69,8 @@ static const char *describe_preparation(const struct volume_resource *v)
                 return "setting up DRBD; the files are still only on this node";
         if (v->own.incoming > 0 && volume_awaits_confirmation(v))
                 return "waiting for 'haven confirm'; the files are still only on this node";
-        return v->own.incoming > 0 ? "copying files into the volume; they are still only on this node" : NULL;
+        return v->own.incoming > 0 ? "copying files into the volume; they are still only on this node"
+                                   : nullptr;
 }
 
 const char *volume_status_detail(const struct resource *r)
@@ -89,7 +90,7 @@ const char *volume_status_detail(const struct resource *r)
             (v->filesystem->state == RESOURCE_STARTING || v->filesystem->state == RESOURCE_STOPPING) &&
             v->filesystem->text[0])
                 return v->filesystem->text;
-        return primary->is_mounted && !primary->paths[0] && primary->incoming == 0 ? "empty" : NULL;
+        return primary->is_mounted && !primary->paths[0] && primary->incoming == 0 ? "empty" : nullptr;
 }
 
 static void raise_lost_store(const struct volume_resource *v, const struct problem_sink *to)

@@ -19,7 +19,7 @@ static const char *find_fact(const char *output, const char *key)
         for (const char *at = output; *at; at += strcspn(at, "\n"), at += *at == '\n')
                 if (text_starts_with(at, prefix))
                         return at + n;
-        return NULL;
+        return nullptr;
 }
 
 bool volume_read_fact(const char *output, const char *key, char *value, size_t size)
@@ -92,7 +92,7 @@ static void on_action_done(void *user, const struct action_result *result)
         struct volume_job *job = user;
         char text[AGENT_TEXT_SIZE] = "";
 
-        job->action = NULL;
+        job->action = nullptr;
         volume_wake(job->volume);
         for (const char *at = result->output; (at = find_fact(at, "event")); at += strcspn(at, "\n"))
                 resource_report(&job->volume->r, RESOURCE_EV_INFO, "%.*s", (int)strcspn(at, "\n"), at);
@@ -134,7 +134,7 @@ void volume_job_cancel(struct volume_job *job)
 {
         if (job->action && job->on_done)
                 action_kill(job->action);
-        job->on_done = NULL;
+        job->on_done = nullptr;
         job->due = INSTANT_LONG_AGO;
         job->error[0] = '\0';
 }

@@ -25,7 +25,8 @@ static const char *format_note_name(const struct resource *r, int node, char nam
 
 struct volume_facts volume_parse_note(const char *note, uint32_t incarnation)
 {
-        const char *paths = note ? strchr(note, '|') : NULL, *owners = paths ? strchr(paths + 1, '|') : NULL;
+        const char *paths = note ? strchr(note, '|') : nullptr,
+                   *owners = paths ? strchr(paths + 1, '|') : nullptr;
         struct volume_facts f = {0};
         uint32_t writer;
 
@@ -80,7 +81,7 @@ void volume_exchange_facts(struct volume_resource *v)
                 return;
         v->peer_node = g->node[g->node[0] == s->self];
         const char *note = s->is_offline(s->user, v->peer_node)
-                                   ? NULL
+                                   ? nullptr
                                    : s->notes->get(s->user, format_note_name(&v->r, v->peer_node, name));
         struct volume_facts peer = volume_parse_note(note, s->notes->incarnation(s->user, v->peer_node));
         /* The note of a former primary can be older than a change of the paths. */

@@ -186,7 +186,7 @@ static void on_switched(struct volume_resource *v, int status, const char *outpu
 
 static void pause_services(struct volume_resource *v)
 {
-        const char *why = NULL;
+        const char *why = nullptr;
 
         if (!v->is_paused) {
                 if (!resource_is_group_settled(&v->r))

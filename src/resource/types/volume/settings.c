@@ -113,7 +113,7 @@ static const struct config_setting settings_table[] = {
 
 char *const *config_volume_paths(const struct config_resource *r)
 {
-        static char *const none[] = {NULL};
+        static char *const none[] = {nullptr};
 
         return config_as_volume(r)->paths && !config_as_volume(r)->is_emptied ? config_as_volume(r)->paths
                                                                               : none;
@@ -123,12 +123,12 @@ static const struct config_resource *find_volume(const struct config_group *g)
 {
         const struct config_resource *r = config_replicated_resource(g);
 
-        return r && r->kind == RESOURCE_VOLUME ? r : NULL;
+        return r && r->kind == RESOURCE_VOLUME ? r : nullptr;
 }
 
 bool config_volume_follows_projects(const struct config_group *g)
 {
-        const struct config_resource *r = g ? find_volume(g) : NULL;
+        const struct config_resource *r = g ? find_volume(g) : nullptr;
 
         return r && !config_volume_paths(r)[0] && !config_as_volume(r)->is_emptied &&
                config_group_has_compose(g);

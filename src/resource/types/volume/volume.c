@@ -178,7 +178,7 @@ static void set_paths(struct volume_resource *v, char **paths)
 static void follow_projects(struct volume_resource *v)
 {
         bool follows = config_volume_follows_projects(resource_find_group(&v->r));
-        char **paths = follows ? compose_list_volume_paths(&v->r) : NULL;
+        char **paths = follows ? compose_list_volume_paths(&v->r) : nullptr;
 
         v->paths_changed |= follows != v->follows_projects;
         v->follows_projects = follows;
@@ -314,7 +314,7 @@ static void volume_teardown(struct resource *r)
         volume_job_cancel(&v->check);
         if (v->own.size != 0) {
                 resource_teardown(v->drbd);
-                (void)volume_job_start(&detach, "detach", SPAN_ZERO, NULL);
+                (void)volume_job_start(&detach, "detach", SPAN_ZERO, nullptr);
                 action_free(detach.action);
         }
         v->has_copy = v->lacks_store = false;
@@ -373,7 +373,7 @@ static const char *volume_status_name(const struct resource *r)
 
         return r->state == RESOURCE_STOPPED && view->has_report && view->status.role == DATA_ROLE_REPLICA
                        ? "follows"
-                       : NULL;
+                       : nullptr;
 }
 
 const struct resource_ops resource_ops_volume = {

@@ -31,7 +31,7 @@ static json_t *list_differences(const json_t *from, const json_t *to)
 {
         auto_config struct config *a = snapshot_parse_config(from), *b = snapshot_parse_config(to);
         json_t *set = json_object();
-        auto_free char *text = NULL;
+        auto_free char *text = nullptr;
         size_t size;
         FILE *stream = memory_stream_open(&text, &size);
 
@@ -56,7 +56,7 @@ static bool admin_check_for_lost_update(const json_t *current, const json_t *fre
                                         char why[static ADMIN_ERROR_SIZE])
 {
         const json_t *in_effect = json_object_get(current, "next");
-        const char *line = NULL, *each;
+        const char *line = nullptr, *each;
         json_t *unused;
 
         if (!current || version_get_state(current) == VERSION_REVERTED ||
@@ -67,9 +67,8 @@ static bool admin_check_for_lost_update(const json_t *current, const json_t *fre
         json_auto_t *change = list_differences(in_effect, json_object_get(fresh, "next"));
         bool undoes = json_object_size(change) > json_object_size(undo) ||
                       file_time < json_get_integer(current, "time");
-        json_object_foreach(undo, each, unused)
-        {
-                undoes &= json_object_get(change, each) != NULL;
+        json_object_foreach (undo, each, unused) {
+                undoes &= json_object_get(change, each) != nullptr;
                 line = line ? line : each;
         }
         if (undoes && line)
@@ -165,7 +164,7 @@ static json_t *build_config_without_node(const struct apply_transaction *apply, 
                            json_get_string(own, "path"));
         else
                 return snapshot_without_node(disk, json_get_string(own, "path"), node, why);
-        return NULL;
+        return nullptr;
 }
 
 static json_t *build_new_config_snapshot(struct apply_transaction *apply, char why[static ADMIN_ERROR_SIZE])
@@ -180,7 +179,7 @@ static json_t *build_new_config_snapshot(struct apply_transaction *apply, char w
                         json_object_get(apply->result, "notes"), why);
         json_auto_t *request =
                 json_pack("{s:s, s:I}", "op", "snapshot", "number", json_get_integer(apply->args, "restore"));
-        json_t *snapshot = NULL;
+        json_t *snapshot = nullptr;
         /* Ask the online nodes in turn for the version to restore. A single node may lack it, if that node
          * was offline when the version was applied. */
         for (int i = 0; i < apply->session->count && !snapshot; i++)
@@ -242,7 +241,7 @@ static json_t *build_new_config_version(const struct apply_transaction *apply, j
                 json_pack("{s:i, s:I, s:I, s:s, s:I, s:s, s:s, s:o, s:o, s:b, s:o}", "format", VERSION_FORMAT,
                           "term", term, "number", number + 1 + found, "id",
                           sodium_bin2hex(id, sizeof(id), random, sizeof(random)), "time",
-                          (json_int_t)time(NULL), "user", json_get_string(apply->args, "user"), "node",
+                          (json_int_t)time(nullptr), "user", json_get_string(apply->args, "user"), "node",
                           apply->session->node[apply->session->self].name, "next", next, "previous", previous,
                           "found", found, "ancestors", list_earlier_config_digests(apply));
         version_set_state(version, json_get_integer(apply->args, "confirm_ms") ? VERSION_UNCONFIRMED
@@ -447,7 +446,7 @@ static bool send_files_request(struct apply_transaction *apply, json_t *request,
                 if (!takes_files(apply, i))
                         continue;
                 const json_t *response = admin_session_request(apply->session, i, json_incref(request), why);
-                good = response != NULL;
+                good = response != nullptr;
                 add_node_notes(apply, i, response);
         }
         json_decref(request);
@@ -506,7 +505,7 @@ static bool has_added_volume(const struct config *old, const struct config *fres
         for (const struct config_group *g = fresh->group; g < fresh->group + fresh->group_count; g++) {
                 int same = config_find_group(old, g->name);
                 const struct config_resource *r = config_replicated_resource(g),
-                                             *was = same < 0 ? NULL
+                                             *was = same < 0 ? nullptr
                                                              : config_replicated_resource(&old->group[same]);
                 if (r && r->kind == RESOURCE_VOLUME &&
                     (!was || was->kind != r->kind || strcmp(was->name, r->name) != 0))
@@ -592,7 +591,7 @@ static void end_session(struct apply_transaction *apply)
         } else {
                 admin_session_free(apply->session);
         }
-        apply->session = NULL;
+        apply->session = nullptr;
 }
 
 static bool show_and_commit_change(struct apply_transaction *apply, char why[static ADMIN_ERROR_SIZE])
@@ -651,7 +650,7 @@ static bool revert_version(struct apply_transaction *apply, const char *run_dir,
                                   "another command has changed or confirmed the configuration meanwhile");
         good = good && broadcast_version_state(apply, apply->version, VERSION_REVERTED, why) && !why[0];
         admin_session_free(apply->session);
-        apply->session = NULL;
+        apply->session = nullptr;
         return good;
 }
 

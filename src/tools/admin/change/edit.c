@@ -52,7 +52,7 @@ static bool begin_edit(struct edit *e, char why[static ADMIN_ERROR_SIZE])
         const json_t *node =
                 s && admin_session_connect(s, true, why)
                         ? admin_session_request(s, s->self, json_pack("{s:s}", "op", "lock"), why)
-                        : NULL;
+                        : nullptr;
         bool good = node && write_copy(e, node, why);
 
         if (good) {
@@ -70,7 +70,7 @@ static bool run_editor(const char *path, char why[static ADMIN_ERROR_SIZE])
 {
         char *argv[] = {"/bin/sh", "-c",
                         "eval \"exec ${VISUAL:-${EDITOR:-$(command -v editor || echo vi)}}\" '\"$0\"'",
-                        (char *)path, NULL};
+                        (char *)path, nullptr};
 
         fflush(stdout);
         pid_t pid = child_spawn(&(struct child_spawn){.argv = argv});

@@ -47,10 +47,10 @@ static json_t *read_named_file(const char *path, const struct stat *st)
         auto_free uint8_t *bytes = config_xcalloc(FILE_SIZE_MAX + 1, 1);
         auto_free char *encoded = config_xcalloc(size, 1);
         ssize_t n = file_read(path, bytes, FILE_SIZE_MAX + 1);
-        json_t *parents = n < 0 || n > FILE_SIZE_MAX ? NULL : file_access_describe_parents(path);
+        json_t *parents = n < 0 || n > FILE_SIZE_MAX ? nullptr : file_access_describe_parents(path);
 
         if (!parents)
-                return NULL;
+                return nullptr;
         json_t *file = file_access_describe(st);
         json_object_set_new(file, "path", json_string(path));
         json_object_set_new(file, "parents", parents);
@@ -85,7 +85,7 @@ json_t *named_files_collect(const struct config *c, const char *main, json_t *no
                     strcmp(path, c->key_path) == 0 || strcmp(path, main) == 0 || json_object_get(seen, path))
                         continue;
                 json_object_set_new(seen, path, json_true());
-                json_t *file = json_array_size(files) < FILES_MAX ? read_named_file(path, &st) : NULL;
+                json_t *file = json_array_size(files) < FILES_MAX ? read_named_file(path, &st) : nullptr;
                 if (file)
                         json_array_append_new(files, file);
                 else
@@ -163,7 +163,7 @@ bool named_files_stage(const char *main, const json_t *request, json_t *pending,
                 const json_t *file = json_array_get(files, i);
                 const char *encoded = json_get_string(file, "bytes");
                 if (is_in_directory(main, json_get_string(file, "path")) &&
-                    sodium_base642bin(bytes, FILE_SIZE_MAX, encoded, strlen(encoded), NULL, &size, NULL,
+                    sodium_base642bin(bytes, FILE_SIZE_MAX, encoded, strlen(encoded), nullptr, &size, nullptr,
                                       BASE64_VARIANT) == 0)
                         good = stage_named_file(request, file, bytes, size, pending, notes, why);
         }

@@ -63,7 +63,7 @@ static const struct config_group *find_old_group(const struct prediction *p, con
 {
         int g = config_find_group(p->old, name);
 
-        return g < 0 ? NULL : &p->old->group[g];
+        return g < 0 ? nullptr : &p->old->group[g];
 }
 
 static bool is_unchanged(const struct config_group *old, const struct config_resource *r)
@@ -111,9 +111,9 @@ static bool find_missing_program(const struct config_resource *r, bool follows_o
         struct prerequisite list[3];
         struct prerequisites_probe probe = {
                 .list = list,
-                .mount_points = (char *[]){NULL},
+                .mount_points = (char *[]){nullptr},
                 /* The resource may have a PATH of its own, so any interpreter passes. */
-                .environment = (char *[]){"PATH=.", NULL},
+                .environment = (char *[]){"PATH=.", nullptr},
                 .may_have_unknown_mounts = follows_others};
         if (is_process && r->process.user[0])
                 list[probe.count++] = (struct prerequisite){PREREQUISITE_RUN_AS, r->process.user};
@@ -123,7 +123,7 @@ static bool find_missing_program(const struct config_resource *r, bool follows_o
                 list[probe.count++] = (struct prerequisite){PREREQUISITE_DIRECTORY, r->process.directory};
         prerequisites_probe_run(&probe);
         text_copy(text, OBSTACLE_TEXT_SIZE, probe.cause);
-        return probe.unmet != NULL;
+        return probe.unmet != nullptr;
 }
 
 static bool is_new_missing_path(const char *path, const char *before, char text[static OBSTACLE_TEXT_SIZE])
@@ -171,7 +171,7 @@ static void examine_resources(const struct prediction *p, const struct config_gr
                 bool changed = !is_unchanged(old, r), is_address = r->kind == RESOURCE_ADDRESS;
                 if (changed && !config_resource_is_independent(r) &&
                     (cli_find_missing_device(&p->fresh->node[p->self], g, r, true, text) ||
-                     (r->kind == RESOURCE_SERVICE && cli_find_missing_unit(r, NULL, text)) ||
+                     (r->kind == RESOURCE_SERVICE && cli_find_missing_unit(r, nullptr, text)) ||
                      find_wrong_database_setting(r, old, text) ||
                      find_missing_program(r, follows_others && !is_active, text))) {
                         add_obstacle(p, g->name, false, config_resource_type_name(r->kind), r->name, text);
@@ -220,14 +220,14 @@ static const struct config_check *find_broken_check(const struct prediction *p,
         char unused[REASON_TEXT_SIZE];
 
         for (const struct config_check *check = list; check < list + count; check++) {
-                const struct config_check *before = NULL;
+                const struct config_check *before = nullptr;
                 for (size_t i = 0; i < old_count; i++)
                         before = strcmp(old[i].name, check->name) == 0 ? &old[i] : before;
                 if (check->penalty == 0 && !(before && is_same_check(before, check)) &&
                     fails_now(p, check, text) && !(before && fails_now(p, before, unused)))
                         return check;
         }
-        return NULL;
+        return nullptr;
 }
 
 static const struct config_check *find_broken_node_check(const struct prediction *p,
@@ -236,8 +236,8 @@ static const struct config_check *find_broken_node_check(const struct prediction
         const struct config_node *n = &p->fresh->node[p->self],
                                  *old = &p->old->node[config_find_node(p->old, n->name)];
 
-        return has_any_changed_resource(p, NULL)
-                       ? NULL
+        return has_any_changed_resource(p, nullptr)
+                       ? nullptr
                        : find_broken_check(p, n->check, n->check_count, old->check, old->check_count, text);
 }
 
@@ -321,12 +321,12 @@ static void examine_checks(const struct prediction *p, const struct config_group
                 for (const struct config_resource *was = old->resource;
                      was < old->resource + old->resource_count; was++)
                         if (was->kind == r->kind && strcmp(was->name, r->name) == 0 &&
-                            !has_any_changed_resource(p, NULL))
+                            !has_any_changed_resource(p, nullptr))
                                 examine_director(p, g, r, was);
         }
         const struct config_check *check =
                 directors_change
-                        ? NULL
+                        ? nullptr
                         : find_broken_check(p, g->check, g->check_count, old->check, old->check_count, text);
         if (check)
                 add_obstacle(p, g->name, true, "check", check->name, text);
@@ -385,18 +385,18 @@ static const json_t *find_reported_obstacle(const struct admin_session *s, const
                                             const char *group)
 {
         int i = config_find_node(s->config, node);
-        const json_t *list = i < 0 ? NULL : json_object_get(s->node[i].response, "obstacles");
+        const json_t *list = i < 0 ? nullptr : json_object_get(s->node[i].response, "obstacles");
 
         for (size_t k = 0; k < json_array_size(list); k++)
                 if (strcmp(json_get_string(json_array_get(list, k), "group"), group) == 0)
                         return json_array_get(list, k);
-        return NULL;
+        return nullptr;
 }
 
 /* Returns havend's prediction for the group (core_simulate_config()), preferably from this node. */
 static const json_t *find_predicted_placement(const struct admin_session *s, const char *group)
 {
-        const json_t *all = NULL;
+        const json_t *all = nullptr;
 
         for (int i = 0; i < s->count && !all; i++)
                 all = json_object_get(json_object_get(s->node[(s->self + i) % s->count].response, "check"),
@@ -524,7 +524,7 @@ static const char *find_restart_cause(const struct admin_session *s, const struc
                 if (cause)
                         return cause;
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Appends to the text of the group's effect whose files each of its new mirrors begins with. */
@@ -558,7 +558,7 @@ json_t *admin_predict_effects(const struct admin_session *s, const struct config
                 int node = owner[0] ? config_find_node(fresh, owner) : -1;
                 const json_t *resources = json_object_get(changed, g->name);
                 const char *cause = has_only_addresses(g)
-                                            ? NULL
+                                            ? nullptr
                                             : find_restart_cause(s, fresh, changed, g, &(uint64_t){0});
 
                 if (old < 0)
@@ -580,7 +580,7 @@ json_t *admin_predict_effects(const struct admin_session *s, const struct config
                                    json_sprintf("can restart, because it starts after group %s", cause));
                 else
                         add_effect(effects, g->name, "stays", json_string("is not interrupted"));
-                describe_new_mirrors(old < 0 ? NULL : &s->config->group[old], g, fresh,
+                describe_new_mirrors(old < 0 ? nullptr : &s->config->group[old], g, fresh,
                                      json_get_string(placement, "last_node"),
                                      json_array_get(effects, (size_t)i));
         }

@@ -33,7 +33,7 @@ struct view *admin_fetch_status(const char *run_dir, char why[static ADMIN_ERROR
         if (response)
                 admin_fail(why, "havend has sent an invalid status");
         free(v);
-        return NULL;
+        return nullptr;
 }
 
 void admin_watch_serving_groups(const struct view *status, struct service_watch *ret_watch)
@@ -145,10 +145,10 @@ void admin_append_failure_cause(const char *run_dir, int64_t since_us, const str
         char cause[ADMIN_ERROR_SIZE] = "";
         bool good;
         auto_free char *output = admin_run_haven_cli(
-                run_dir, (const char *const[]){"events", "--all", "--json", "-n", "100", NULL}, &good);
+                run_dir, (const char *const[]){"events", "--all", "--json", "-n", "100", nullptr}, &good);
 
         for (char *line, *rest = output; (line = strsep(&rest, "\n"));) {
-                json_auto_t *event = json_loads(line, 0, NULL);
+                json_auto_t *event = json_loads(line, 0, nullptr);
                 if (json_get_integer(event, "wall_us") >= since_us &&
                     service_watch_find(watch, json_get_string(event, "subject")) &&
                     text_has_word("resource-failed check-failed start-failed run-failed",
@@ -213,7 +213,7 @@ void admin_start_added_groups(const struct admin_session *s, const struct config
                 bool has_volume = g->resource_count > 0 && g->resource[0].kind == RESOURCE_VOLUME;
                 json_array_append_new(added, json_pack("{s:s, s:b, s:o*}", "group", g->name, "has_volume",
                                                        has_volume, "error",
-                                                       response ? NULL : admin_sanitize_text(why)));
+                                                       response ? nullptr : admin_sanitize_text(why)));
         }
 }
 
@@ -235,7 +235,7 @@ static const struct problem *find_problem(const struct view *v, const char *grou
         for (const struct problem *p = v->problem; p < v->problem + v->problem_count; p++)
                 if (p->confirmed && strcmp(p->group, group) == 0 && strcmp(p->code, type->code) == 0)
                         return p;
-        return NULL;
+        return nullptr;
 }
 
 /* A group is blocked until both nodes have created the backing stores of its volume, which has no time limit. */
@@ -310,7 +310,7 @@ bool admin_wait_for_added_groups(const char *run_dir, json_t *added, span limit,
                 const char *name = json_get_string(entry, "group");
 
                 if (!goal.was_connected || !json_object_get(entry, "state"))
-                        set_added_group_state(entry, NULL, "havend does not respond");
+                        set_added_group_state(entry, nullptr, "havend does not respond");
                 if (TEXT_IS_ONE_OF(json_get_string(entry, "state"), "failed", "blocked", "unknown"))
                         admin_fail(why, "%sgroup %s has not started; see 'haven explain %s'\n", why, name,
                                    name);

@@ -105,7 +105,8 @@ static int fetch_content(struct copy *c, int node, const char *path)
         const json_t *response = admin_session_request(
                 c->session, node, json_pack("{s:s, s:s}", "op", "read-file", "path", path), ignored);
         size_t size = 0;
-        auto_free char *data = response ? file_tree_decode(json_object_get(response, "data"), &size) : NULL;
+        auto_free char *data =
+                response ? file_tree_decode(json_object_get(response, "data"), &size) : nullptr;
 
         return data ? memory_file_create("content", data, size) : -1;
 }
@@ -122,7 +123,7 @@ static void print_content_difference(struct copy *c, int node, const char *path)
                         "--label=here",
                         (char *)PATH_FORMAT("/proc/%d/fd/%d", getpid(), old),
                         (char *)PATH_FORMAT("/proc/%d/fd/%d", getpid(), fresh),
-                        NULL};
+                        nullptr};
         bool equal;
         auto_free char *text = admin_run_program(argv, &equal);
         char *rest = text;
@@ -178,17 +179,17 @@ static json_t *fetch_tree(struct copy *c, int node, const char *path, char why[s
                         why,
                         "node %s: its release of haven is older, and copies files in another way; nothing was changed; upgrade all nodes first",
                         c->session->node[node].name);
-                return NULL;
+                return nullptr;
         }
         json_t *tree = json_object_get(response, "tree");
-        auto_free char *text = file_tree_is_valid(tree, path) ? json_dumps(tree, JSON_COMPACT) : NULL;
+        auto_free char *text = file_tree_is_valid(tree, path) ? json_dumps(tree, JSON_COMPACT) : nullptr;
 
         if (text)
                 crypto_generichash_update(&c->seen, (const uint8_t *)text, strlen(text));
         else if (response)
                 admin_fail(why, "node %s: the files received for %s are malformed",
                            c->session->node[node].name, path);
-        return text ? json_incref(response) : NULL;
+        return text ? json_incref(response) : nullptr;
 }
 
 static struct copy_side get_side(const struct copy *c, int node, const json_t *response)
@@ -248,15 +249,13 @@ static bool compare_with_node(struct copy *c, int node, const char *path, char w
                 return false;
         json_auto_t *tree = copy_plan_tree(&from, &to, json_get_bool(c->args, "if_missing"));
         keep_foreign_files(c, &to, path, tree);
-        json_object_foreach(tree, name, entry)
-        {
+        json_object_foreach (tree, name, entry) {
                 if (!json_equal(entry, json_object_get(to.tree, name)))
                         add_difference(c, node, &from, &to, name, entry);
         }
-        json_object_foreach(to.tree, name, entry)
-        {
+        json_object_foreach (to.tree, name, entry) {
                 if (!json_object_get(tree, name))
-                        add_difference(c, node, &from, &to, name, NULL);
+                        add_difference(c, node, &from, &to, name, nullptr);
         }
         const char *conflict = copy_find_type_conflict(from.tree, tree);
         if (conflict)
@@ -280,8 +279,7 @@ static bool compare_all(struct copy *c, char why[static ADMIN_ERROR_SIZE])
         const char *path;
         json_t *unused;
 
-        json_object_foreach(c->trees, path, unused)
-        {
+        json_object_foreach (c->trees, path, unused) {
                 if (json_object_set_new(c->trees, path, fetch_tree(c, s->self, path, why)) != 0)
                         return false;
                 for (int i = 0; i < s->count; i++) {
@@ -388,8 +386,7 @@ static json_t *stage_on_node(struct copy *c, int node, char why[static ADMIN_ERR
         const char *path;
         json_t *tree;
 
-        json_object_foreach(c->outdated[node], path, tree)
-        {
+        json_object_foreach (c->outdated[node], path, tree) {
                 const json_t *own = json_object_get(c->trees, path);
                 json_t *request =
                         json_pack("{s:s, s:s, s:O}", "op", "stage-path", "path", path, "tree", tree);
@@ -399,7 +396,7 @@ static json_t *stage_on_node(struct copy *c, int node, char why[static ADMIN_ERR
                 if (!response ||
                     !file_transfer_send(json_object_get(own, "tree"), json_object_get(response, "wanted"),
                                         send_piece, &to, why))
-                        return NULL;
+                        return nullptr;
         }
         return send_operation(c, node, "save-paths", why);
 }
@@ -463,8 +460,7 @@ static void record_on_nodes(struct copy *c)
         const char *path;
         json_t *unused;
 
-        json_object_foreach(c->trees, path, unused)
-        {
+        json_object_foreach (c->trees, path, unused) {
                 for (int i = 0; i < s->count; i++)
                         if (s->node[i].online && is_shared_with(c, i, path, false))
                                 (void)admin_session_request(s, i,
@@ -486,7 +482,7 @@ static bool begin_copy(struct copy *c, const char *run_dir, bool lock,
         c->saved = json_object();
         for (int i = 0; i < NODES_MAX; i++)
                 c->outdated[i] = json_object();
-        crypto_generichash_init(&c->seen, NULL, 0, crypto_generichash_BYTES);
+        crypto_generichash_init(&c->seen, nullptr, 0, crypto_generichash_BYTES);
         c->session = admin_session_new(run_dir, why);
         return c->session && select_projects(c, why) && select_paths(c, why) &&
                admin_session_connect(c->session, true, why) &&
@@ -532,8 +528,7 @@ static void print_equality(const struct copy *c)
         const char *path;
         json_t *response;
 
-        json_object_foreach(c->trees, path, response)
-        {
+        json_object_foreach (c->trees, path, response) {
                 if (json_object_size(json_object_get(response, "tree")) == 0 &&
                     !json_object_get(c->implied, path))
                         printf("%s exists on no node; correct the setting 'same'\n", path);

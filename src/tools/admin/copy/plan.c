@@ -19,8 +19,7 @@ json_t *copy_plan_tree(const struct copy_side *from, const struct copy_side *to,
         json_t *tree = only_missing ? json_copy(to->tree) : json_object(), *entry;
         const char *name;
 
-        json_object_foreach(from->tree, name, entry)
-        {
+        json_object_foreach (from->tree, name, entry) {
                 const json_t *present = json_object_get(to->tree, name);
                 if (json_object_get(tree, name) ||
                     (find_parent(from->tree, name) &&
@@ -49,11 +48,10 @@ static void keep_with_directories(const json_t *from, const char *name, json_t *
 
 const char *copy_plan_keep_foreign(const struct copy_side *to, const json_t *deleted, json_t *tree)
 {
-        const char *name, *kept = NULL;
+        const char *name, *kept = nullptr;
         json_t *entry;
 
-        json_object_foreach(to->tree, name, entry)
-        {
+        json_object_foreach (to->tree, name, entry) {
                 if (json_object_get(tree, name) || json_object_get(deleted, name))
                         continue;
                 keep_with_directories(to->tree, name, tree);
@@ -81,8 +79,7 @@ bool copy_is_public(const struct copy_side *side, const char *path)
         const char *directory;
         json_t *access;
 
-        json_object_foreach(side->parents, directory, access)
-        {
+        json_object_foreach (side->parents, directory, access) {
                 if (!(json_get_integer(access, "mode") & S_IXOTH))
                         return false;
         }
@@ -102,28 +99,25 @@ static const char *find_lost_protection(const struct copy_side *from, const stru
         const char *directory, *other;
         json_t *original, *copy;
 
-        json_object_foreach(from->parents, directory, original)
-        {
+        json_object_foreach (from->parents, directory, original) {
                 bool is_lost = !(json_get_integer(original, "mode") & S_IXOTH);
-                json_object_foreach(to->parents, other, copy)
-                {
+                json_object_foreach (to->parents, other, copy) {
                         is_lost &= file_access_is_wider(copy, original);
                 }
                 if (is_lost)
                         return directory;
         }
-        return NULL;
+        return nullptr;
 }
 
 bool copy_plan_check(const struct copy_side *from, const struct copy_side *to, json_t *tree,
                      char why[static ADMIN_ERROR_SIZE])
 {
         const char *directory = find_lost_protection(from, to), *name;
-        const json_t *access = directory ? json_object_get(from->parents, directory) : NULL;
+        const json_t *access = directory ? json_object_get(from->parents, directory) : nullptr;
         json_t *entry;
 
-        json_object_foreach(tree, name, entry)
-        {
+        json_object_foreach (tree, name, entry) {
                 bool is_changed = !json_equal(entry, json_object_get(to->tree, name));
                 if (!directory || !is_changed || !json_has_string(entry, "type", "file") ||
                     !is_readable(tree, name, S_IRGRP | S_IROTH, S_IXGRP | S_IXOTH))
@@ -141,11 +135,10 @@ bool copy_plan_check(const struct copy_side *from, const struct copy_side *to, j
 
 const char *copy_find_missing(json_t *tree, const json_t *other)
 {
-        const char *name, *directory = NULL;
+        const char *name, *directory = nullptr;
         json_t *entry;
 
-        json_object_foreach(tree, name, entry)
-        {
+        json_object_foreach (tree, name, entry) {
                 if (json_object_get(other, name))
                         continue;
                 if (!json_has_string(entry, "type", "directory"))
@@ -160,12 +153,11 @@ const char *copy_find_type_conflict(json_t *tree, const json_t *other)
         const char *name;
         json_t *entry;
 
-        json_object_foreach(tree, name, entry)
-        {
+        json_object_foreach (tree, name, entry) {
                 const json_t *present = json_object_get(other, name);
                 if (present && json_has_string(entry, "type", "directory") !=
                                        json_has_string(present, "type", "directory"))
                         return name;
         }
-        return NULL;
+        return nullptr;
 }

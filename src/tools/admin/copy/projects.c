@@ -22,7 +22,7 @@
 
 static struct docker_reply inspect_image(const char *name)
 {
-        return docker_call(PATH_FORMAT("GET /images/%s/json", DOCKER_ESCAPE(name)), NULL, DOCKER_TIMEOUT);
+        return docker_call(PATH_FORMAT("GET /images/%s/json", DOCKER_ESCAPE(name)), nullptr, DOCKER_TIMEOUT);
 }
 
 /* --- The sending node --- */
@@ -44,8 +44,7 @@ static void add_images(const json_t *project, const json_t *containers, const ch
         const char *name;
         json_t *service;
 
-        json_object_foreach(json_object_get(project, "services"), name, service)
-        {
+        json_object_foreach (json_object_get(project, "services"), name, service) {
                 const char *image = json_get_string(service, "image");
                 json_auto_t *entry = json_pack("{s:s, s:s, s:o}", "group", group, "name", image, "id",
                                                find_image_id(containers, name, image));
@@ -63,15 +62,14 @@ static bool read_project(const struct config *c, const struct config_group *g,
 {
         char error[COMPOSE_ERROR_SIZE];
         json_auto_t *project = compose_read_project(r->name, config_compose_files(r), error);
-        json_auto_t *containers = project ? docker_inspect_project(r->name, error) : NULL;
+        json_auto_t *containers = project ? docker_inspect_project(r->name, error) : nullptr;
         const char *path;
         json_t *unused;
 
         if (!containers)
                 return admin_fail(why, "compose %s: %s", r->name, error);
         json_auto_t *lists = compose_list_paths(project);
-        json_object_foreach(json_object_get(lists, "same"), path, unused)
-        {
+        json_object_foreach (json_object_get(lists, "same"), path, unused) {
                 if (config_implies_same_path(c, g, path))
                         json_object_set_new(paths, path, json_string(g->name));
         }
@@ -105,7 +103,7 @@ static json_t *send_image_request(struct admin_session *s, int node, const json_
 const json_t *copy_compare_image(struct admin_session *s, int node, const json_t *image,
                                  char why[static ADMIN_ERROR_SIZE])
 {
-        return send_image_request(s, node, image, "compare", NULL, why);
+        return send_image_request(s, node, image, "compare", nullptr, why);
 }
 
 /* The last part is empty. */
@@ -143,7 +141,7 @@ bool copy_send_image(struct admin_session *s, int node, const json_t *image,
                                   name, s->node[node].name);
         const json_t *there = copy_compare_image(s, node, image, why);
         return there && (json_get_bool(there, "has_id") || send_archive(s, node, image, why)) &&
-               send_image_request(s, node, image, "name", NULL, why);
+               send_image_request(s, node, image, "name", nullptr, why);
 }
 
 /* --- The receiving node --- */
@@ -155,10 +153,10 @@ static json_t *compare_image(const char *name, const char *id, char why[static A
         if (by_name.status == 0 || by_id.status == 0) {
                 admin_fail(why, "%s; install and start Docker",
                            by_name.status == 0 ? by_name.error : by_id.error);
-                return NULL;
+                return nullptr;
         }
-        return json_pack("{s:b, s:b, s:b}", "has_id", by_id.body != NULL, "has_name", by_name.body != NULL,
-                         "is_equal", json_has_string(by_name.body, "Id", id));
+        return json_pack("{s:b, s:b, s:b}", "has_id", by_id.body != nullptr, "has_name",
+                         by_name.body != nullptr, "is_equal", json_has_string(by_name.body, "Id", id));
 }
 
 static bool load_part(int *upload, const char *name, const json_t *data, char why[static ADMIN_ERROR_SIZE])
@@ -192,9 +190,10 @@ json_t *copy_handle_image_request(int *upload, const json_t *request, char why[s
         const char *name = json_get_string(request, "name"), *id = json_get_string(request, "id");
 
         if (json_has_string(request, "step", "load"))
-                return load_part(upload, name, json_object_get(request, "data"), why) ? json_object() : NULL;
+                return load_part(upload, name, json_object_get(request, "data"), why) ? json_object()
+                                                                                      : nullptr;
         if (json_has_string(request, "step", "name"))
-                return name_image(name, id, why) ? json_object() : NULL;
+                return name_image(name, id, why) ? json_object() : nullptr;
         return compare_image(name, id, why);
 }
 
@@ -203,8 +202,7 @@ bool copy_create_parents(const char *path, json_t *parents, char why[static ADMI
         const char *directory;
         json_t *access;
 
-        json_object_foreach(parents, directory, access)
-        {
+        json_object_foreach (parents, directory, access) {
                 auto_close int above = directory[0] == '/' && path_is_within(path, directory)
                                                ? file_tree_open_parent(directory)
                                                : -1;

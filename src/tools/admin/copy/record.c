@@ -12,12 +12,11 @@
 
 json_t *copy_record_find_deleted(const char *state_dir, const char *path, const json_t *tree)
 {
-        json_auto_t *record = json_load_file(RECORD_PATH(state_dir), 0, NULL);
+        json_auto_t *record = json_load_file(RECORD_PATH(state_dir), 0, nullptr);
         json_t *deleted = json_object(), *value;
         const char *name;
 
-        json_object_foreach(record, name, value)
-        {
+        json_object_foreach (record, name, value) {
                 if (path_is_within(name, path) && !json_object_get(tree, name))
                         json_object_set(deleted, name, value);
         }
@@ -27,18 +26,16 @@ json_t *copy_record_find_deleted(const char *state_dir, const char *path, const 
 bool copy_record_update(const char *state_dir, const char *path, json_t *tree, bool keeps_deleted,
                         char why[static ADMIN_ERROR_SIZE])
 {
-        json_auto_t *old = json_load_file(RECORD_PATH(state_dir), 0, NULL);
+        json_auto_t *old = json_load_file(RECORD_PATH(state_dir), 0, nullptr);
         json_auto_t *record = json_object();
         const char *name;
         json_t *value;
 
-        json_object_foreach(old, name, value)
-        {
+        json_object_foreach (old, name, value) {
                 if (keeps_deleted || !path_is_within(name, path))
                         json_object_set(record, name, value);
         }
-        json_object_foreach(tree, name, value)
-        {
+        json_object_foreach (tree, name, value) {
                 json_object_set_new(record, name, json_true());
         }
         if (json_equal(record, old))

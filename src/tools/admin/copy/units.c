@@ -20,7 +20,7 @@ bool copy_is_unit_path(const char *path)
 bool copy_reload_units(char why[static ADMIN_ERROR_SIZE])
 {
         const struct systemd_options options = {.limit = span_s(60), .errors = true};
-        auto_free char *output = NULL;
+        auto_free char *output = nullptr;
 
         if (!libsystemd_has_manager() || systemd_run(options, SYSTEMD_WORDS("daemon-reload"), &output))
                 return true;

@@ -58,7 +58,7 @@ char **agents_list_installed(void)
         for (const struct dirent *e; (e = directory_next(dir));)
                 if (e->d_name[0] != '.')
                         add_provider_agents(&list, &count, e->d_name);
-        list[count] = NULL;
+        list[count] = nullptr;
         qsort(list, count, sizeof(*list), compare_by_name);
         return list;
 }
@@ -75,12 +75,12 @@ const char *agents_find_similar(char *const *list, const char *agent)
 json_t *agents_read_metadata(const char *agent, char why[static AGENTS_ERROR_SIZE])
 {
         char path[PATH_SIZE], root[PATH_SIZE + 16];
-        json_t *meta = NULL;
+        json_t *meta = nullptr;
 
         int error = path_find_program("haven-agent", path);
         snprintf(root, sizeof(root), "OCF_ROOT=%s", agent_root_directory());
-        struct child_run run = {.argv = (char *[]){path, "describe", (char *)agent, NULL},
-                                .env = (char *[]){root, NULL},
+        struct child_run run = {.argv = (char *[]){path, "describe", (char *)agent, nullptr},
+                                .env = (char *[]){root, nullptr},
                                 .limit = HELPER_TIMEOUT,
                                 .errors = true,
                                 .output = config_xcalloc(METADATA_SIZE_MAX, 1),
@@ -92,7 +92,7 @@ json_t *agents_read_metadata(const char *agent, char why[static AGENTS_ERROR_SIZ
                          strerror(-error));
         else if (run.status != 0)
                 snprintf(why, AGENTS_ERROR_SIZE, "%.*s", (int)strcspn(run.output, "\n"), run.output);
-        else if (!(meta = json_loads(run.output, 0, NULL)))
+        else if (!(meta = json_loads(run.output, 0, nullptr)))
                 snprintf(
                         why, AGENTS_ERROR_SIZE,
                         "haven-agent returned invalid JSON; check that haven and haven-agent are of the same release");
@@ -105,8 +105,7 @@ span agents_recommended_timeout(const json_t *meta, const char *action, span oth
         const json_t *a;
         size_t i;
 
-        json_array_foreach(json_object_get(meta, "actions"), i, a)
-        {
+        json_array_foreach (json_object_get(meta, "actions"), i, a) {
                 json_int_t ms = json_get_integer(a, "timeout");
                 if (json_has_string(a, "name", action) && ms > 0)
                         return span_ms(ms);
@@ -118,7 +117,7 @@ int agents_run_action(const struct agent_call *c, char text[static AGENT_TEXT_SI
 {
         static char output[65536];
         char path[AGENT_PATH_SIZE];
-        struct child_run run = {.argv = (char *[]){path, (char *)c->action, NULL},
+        struct child_run run = {.argv = (char *[]){path, (char *)c->action, nullptr},
                                 .env = agent_build_environment(c),
                                 .limit = c->timeout,
                                 .errors = true,
@@ -273,8 +272,9 @@ static void report_unknown_parameter(struct ocf_check_context *check, struct con
         const json_t *p;
         size_t i, count = 0;
 
-        json_array_foreach(json_object_get(check->meta, "parameters"), i, p) if (count < PARAMETERS_MAX)
-                known[count++] = json_get_string(p, "name");
+        json_array_foreach (json_object_get(check->meta, "parameters"), i, p)
+                if (count < PARAMETERS_MAX)
+                        known[count++] = json_get_string(p, "name");
         count += schema_list_settings("ocf", &known[count]);
         const char *suggestion = config_suggest_spelling(name, known, count);
         const char *title =
@@ -313,8 +313,9 @@ static bool is_allowed_choice(const json_t *parameter, const char *text)
         const json_t *choice;
         size_t i;
 
-        json_array_foreach(json_object_get(parameter, "choices"), i,
-                           choice) if (strcmp(json_string_value(choice), text) == 0) return true;
+        json_array_foreach (json_object_get(parameter, "choices"), i, choice)
+                if (strcmp(json_string_value(choice), text) == 0)
+                        return true;
         return json_array_size(json_object_get(parameter, "choices")) == 0;
 }
 
@@ -340,7 +341,7 @@ static const char *expected_type_if_invalid(const json_t *parameter, const char 
                 return "a number";
         if (strcmp(type, "boolean") == 0 && !is_boolean(text))
                 return "yes or no";
-        return is_allowed_choice(parameter, text) ? NULL : "one of the allowed values";
+        return is_allowed_choice(parameter, text) ? nullptr : "one of the allowed values";
 }
 
 static void check_parameter(struct ocf_check_context *check, const char *setting,
@@ -375,8 +376,7 @@ static void check_required_parameters(struct ocf_check_context *check)
         const json_t *p;
         size_t i;
 
-        json_array_foreach(json_object_get(check->meta, "parameters"), i, p)
-        {
+        json_array_foreach (json_object_get(check->meta, "parameters"), i, p) {
                 const char *name = json_get_string(p, "name");
                 if (!json_get_bool(p, "required") || json_get_string(p, "default")[0] ||
                     config_pair_value(r->ocf.parameters, name))
@@ -414,8 +414,7 @@ static void warn_if_unique_values_collide(const struct ocf_check_context *check,
         const json_t *p;
         size_t i;
 
-        json_array_foreach(json_object_get(check->meta, "parameters"), i, p)
-        {
+        json_array_foreach (json_object_get(check->meta, "parameters"), i, p) {
                 const char *name = json_get_string(p, "name"),
                            *own = config_pair_value(r->ocf.parameters, name),
                            *other_value = config_pair_value(other->ocf.parameters, name);
@@ -494,7 +493,7 @@ static bool check_ocf_resource(const struct config *c, const struct config_group
 
 bool agents_check_resource(const struct config *c, const struct config_resource *r)
 {
-        return check_ocf_resource(c, NULL, r);
+        return check_ocf_resource(c, nullptr, r);
 }
 
 bool agents_check_all_resources(const struct config *c)

@@ -59,7 +59,7 @@ static void compare_vip_prefix_and_device(struct running_state_comparison *c, co
 static bool compare_vips_with_machine(struct running_state_comparison *c, const struct config_group *g,
                                       size_t *ret_count)
 {
-        const char *missing = NULL, *found = NULL;
+        const char *missing = nullptr, *found = nullptr;
 
         *ret_count = 0;
         for (size_t i = 0; i < g->resource_count; i++) {
@@ -87,7 +87,7 @@ static void compare_ipvs_tables(struct running_state_comparison *c, const struct
         struct lb_change_list changes = {0};
         char text[CHANGE_TEXT_SIZE];
 
-        if (lb_table_diff(wanted, actual, NULL, false, &changes) == 0) {
+        if (lb_table_diff(wanted, actual, nullptr, false, &changes) == 0) {
                 for (size_t i = 0; i < changes.count; i++)
                         report_difference(c, g, "haven would change the IPVS table: %s",
                                           lb_change_format(&changes.change[i], text));
@@ -200,7 +200,7 @@ static void report_unconfigured_vips(struct running_state_comparison *c)
                                 ip_same_network(&a->ip, &b->ip, b->prefix_length);
                 if (more && !is_configured_address(c->config, &a->ip))
                         report_difference(
-                                c, NULL,
+                                c, nullptr,
                                 "this machine has %s/%u on %s, an address that is not in any group of the configuration; if it is a virtual IP, add an address section for it",
                                 ip_format(&a->ip, text), a->prefix_length, a->device);
         }

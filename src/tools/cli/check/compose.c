@@ -22,7 +22,7 @@ bool cli_find_compose_obstacle(const struct config_resource *r, char text[static
         char why[COMPOSE_ERROR_SIZE] =
                 "Compose is not installed; install the packages docker.io and docker-compose";
         json_auto_t *project =
-                can_read_project(r) ? compose_read_project(r->name, config_compose_files(r), why) : NULL;
+                can_read_project(r) ? compose_read_project(r->name, config_compose_files(r), why) : nullptr;
 
         /* A copy of the files can be incomplete too, so only the name is certain to be a mistake in haven.conf. */
         if (project || (compose_find_program() && !text_starts_with(why, COMPOSE_WRONG_NAME)))
@@ -37,8 +37,7 @@ static void print_data(const struct config *c, const struct config_group *g, con
         const char *path;
         json_t *unused;
 
-        json_object_foreach(paths, path, unused)
-        {
+        json_object_foreach (paths, path, unused) {
                 if (config_replicates_path(c, path) ||
                     (can_be_in_volume && config_volume_takes_path(c, g, path)))
                         printf("  replicated: %s\n", path);
@@ -67,19 +66,16 @@ static void print_project(const struct config *c, const struct config_group *g,
         }
         json_auto_t *paths = compose_list_paths(project);
         printf("compose %s has the services", r->name);
-        json_object_foreach(json_object_get(project, "services"), key, value)
-        {
+        json_object_foreach (json_object_get(project, "services"), key, value) {
                 printf(" %s", key);
         }
         putchar('\n');
         print_data(c, g, r, json_object_get(paths, "data"), true);
         print_data(c, g, r, json_object_get(paths, "other"), false);
-        json_object_foreach(json_object_get(paths, "same"), key, value)
-        {
+        json_object_foreach (json_object_get(paths, "same"), key, value) {
                 printf("  %s: %s\n", config_replicates_path(c, key) ? "replicated" : "compared", key);
         }
-        json_object_foreach(json_object_get(project, "anonymous"), key, value)
-        {
+        json_object_foreach (json_object_get(project, "anonymous"), key, value) {
                 if (!problem_is_accepted(c->accept, "state-not-replicated", PATH_FORMAT("path %s", key)))
                         fprintf(stderr,
                                 "on this machine: group %s: compose %s: nothing replicates the anonymous volume %s; give it a name\n",

@@ -42,7 +42,7 @@ static void build_haven_data_settings(struct data_settings *s, const struct conf
                 const struct config_node *n = &c->node[g->node[i]];
 
                 text_copy(s->node[g->node[i]].name, DATA_NAME_SIZE, n->name);
-                if (config_node_ip(n) != NULL)
+                if (config_node_ip(n) != nullptr)
                         ip_format(config_node_ip(n), s->node[g->node[i]].address);
         }
 }
@@ -51,7 +51,7 @@ static int run_haven_data_check(const struct data_settings *s, const char *engin
 {
         static char text[DATA_MESSAGE_SIZE_MAX];
         char path[PATH_SIZE];
-        char *argv[] = {path, (char *)engine, "check", NULL};
+        char *argv[] = {path, (char *)engine, "check", nullptr};
         size_t n = data_settings_encode(s, text, sizeof(text));
         int r = path_find_program("haven-data", path);
 
@@ -62,7 +62,7 @@ static int run_haven_data_check(const struct data_settings *s, const char *engin
                 return run->input;
         run->argv = argv;
         r = child_run(run);
-        run->argv = NULL;
+        run->argv = nullptr;
         close(run->input);
         return r;
 }
@@ -75,7 +75,7 @@ static void cli_check_database_settings(const struct config *c, const struct con
         static char output[65536];
         const struct config_resource *r = config_replicated_resource(g);
         const char *engine = config_resource_type_name(r->kind);
-        struct child_run run = {.env = (char *[]){CHILD_PATH_VARIABLE, "LANG=C.UTF-8", NULL},
+        struct child_run run = {.env = (char *[]){CHILD_PATH_VARIABLE, "LANG=C.UTF-8", nullptr},
                                 .limit = HAVEN_DATA_TIMEOUT,
                                 .errors = true,
                                 .output = output,
@@ -91,8 +91,8 @@ static void cli_check_database_settings(const struct config *c, const struct con
         }
         build_haven_data_settings(&settings, c, g, self);
         int error = run_haven_data_check(&settings, engine, &run);
-        char *rest = error == 0 ? output : NULL, *line;
-        while ((line = strsep(&rest, "\n")) != NULL)
+        char *rest = error == 0 ? output : nullptr, *line;
+        while ((line = strsep(&rest, "\n")) != nullptr)
                 if (line[0] != '\0')
                         fprintf(stderr, "on this machine: %s %s: %s\n", engine, r->name, text_sanitize(line));
         if (error != 0 || run.status != 0)
@@ -127,11 +127,11 @@ static bool find_running_server(struct psql_context *psql)
         char path[PATH_MAX], text[2048] = "", *line[5], *at = text;
 
         text_format(path, sizeof(path), "%s/postmaster.pid", r->database.data);
-        if (user == NULL || file_read(path, text, sizeof(text) - 1) <= 0)
+        if (user == nullptr || file_read(path, text, sizeof(text) - 1) <= 0)
                 return false;
         for (size_t i = 0; i < ARRAY_SIZE(line); i++)
                 line[i] = strsep(&at, "\n");
-        if (line[4] == NULL || line[4][0] != '/')
+        if (line[4] == nullptr || line[4][0] != '/')
                 return false;
         text_format(psql->port, sizeof(psql->port), "PGPORT=%s", line[3]);
         text_format(psql->host, sizeof(psql->host), "PGHOST=%s", line[4]);
@@ -149,11 +149,11 @@ static bool run_query(struct psql_context *psql, const char *database, const cha
 {
         char name[128];
         char *argv[] = {"/usr/bin/setpriv", psql->uid, psql->gid, "--clear-groups", "psql", "-XAtw", "-c",
-                        (char *)sql,        NULL};
+                        (char *)sql,        nullptr};
         struct child_run run = {.argv = argv,
                                 .env = (char *[]){psql->path, psql->host, psql->port, name,
                                                   "PGOPTIONS=-c search_path=pg_catalog", "LC_ALL=C.UTF-8",
-                                                  NULL},
+                                                  nullptr},
                                 .limit = QUERY_TIMEOUT,
                                 .errors = true,
                                 .output = psql->output,
@@ -189,7 +189,7 @@ static void report_unlogged_tables(struct psql_context *psql, const char *hex)
                     "from pg_class where relpersistence = 'u' and relkind = 'r'"))
                 return;
         const char *tables = strstr(psql->output, "tables=");
-        if (tables == NULL)
+        if (tables == nullptr)
                 return;
         print_line(
                 stderr, 0,
@@ -211,7 +211,7 @@ static void cli_check_unlogged_tables(const struct config_resource *r)
                     "select 'database=' || encode(textsend(datname), 'hex') || ';' from pg_database where datallowconn"))
                 return;
         memcpy(databases, psql.output, sizeof(databases));
-        for (const char *at = databases; (at = strstr(at, "database=")) != NULL; at++)
+        for (const char *at = databases; (at = strstr(at, "database=")) != nullptr; at++)
                 report_unlogged_tables(&psql, at + strlen("database="));
 }
 

@@ -48,13 +48,13 @@ static const char *find_template_instance(const char *unit, char *wants)
         for (char *one; (one = strsep(&rest, " "));)
                 if (strncmp(one, unit, n) == 0 && one[n] == '@')
                         return one;
-        return NULL;
+        return nullptr;
 }
 
 static void check_systemd_unit(const struct config_group *g, const struct config_resource *r)
 {
         char wants[2048], obstacle[OBSTACLE_TEXT_SIZE];
-        json_auto_t *properties = NULL;
+        json_auto_t *properties = nullptr;
 
         if (cli_find_missing_unit(r, &properties, obstacle))
                 fprintf(stderr, "on this machine: group %s: service %s: %s\n", g->name, r->name, obstacle);
@@ -66,7 +66,7 @@ static void check_systemd_unit(const struct config_group *g, const struct config
         text_copy(wants, sizeof(wants), json_get_string(properties, "Wants"));
         const char *instance = strcmp(json_get_string(properties, "Type"), "oneshot") == 0
                                        ? find_template_instance(r->service.unit, wants)
-                                       : NULL;
+                                       : nullptr;
         if (instance)
                 fprintf(stderr,
                         "on this machine: group %s: service %s: %s only starts other units, so a failure of "
@@ -131,8 +131,8 @@ static void send_echo_requests(const struct ping_test *test)
 
                 echo.checksum = v6 ? 0 : icmp_checksum(&echo, sizeof(echo));
                 if (test->unanswered & 1U << i)
-                        (void)vrf_send(test->socket[v6].fd, vrf_for_destination(to, test->local_ip), NULL, to,
-                                       &echo, sizeof(echo));
+                        (void)vrf_send(test->socket[v6].fd, vrf_for_destination(to, test->local_ip), nullptr,
+                                       to, &echo, sizeof(echo));
         }
 }
 
@@ -286,14 +286,14 @@ static void cli_check_mirror_contents(const struct config_resource *mirror)
 {
         const char *path = mirror->name;
         struct mirror_options options;
-        char *const paths[] = {(char *)path, NULL};
-        FTS *tree = fts_open(paths, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
+        char *const paths[] = {(char *)path, nullptr};
+        FTS *tree = fts_open(paths, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, nullptr);
         FTSENT *e;
 
         mirror_options_from_config(&mirror->mirror.options, &options);
         check_mount_points(path, options.exclude);
         check_write_protection(path, options.exclude);
-        for (int i = 0; tree && i < SCAN_ENTRIES_MAX && (e = fts_read(tree)) != NULL; i++) {
+        for (int i = 0; tree && i < SCAN_ENTRIES_MAX && (e = fts_read(tree)) != nullptr; i++) {
                 bool directory = e->fts_info == FTS_D;
                 if ((directory && strcmp(e->fts_name, ".haven") == 0) || /* skip haven's own working files */
                     (e->fts_level > 0 &&

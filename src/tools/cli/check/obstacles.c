@@ -38,7 +38,7 @@ bool cli_find_missing_unit(const struct config_resource *r, json_t **ret_propert
 
 bool cli_is_local_address(const struct ip *address)
 {
-        struct ifaddrs *all = NULL;
+        struct ifaddrs *all = nullptr;
         struct ip ip;
         bool own = false;
 

@@ -64,20 +64,20 @@ static json_t *take_inventory(const json_t *request)
 {
         auto_free char *text = json_dumps(request, JSON_COMPACT);
         auto_close int input = text ? memory_file_create("request", text, strlen(text)) : -1;
-        auto_free char *output = NULL;
+        auto_free char *output = nullptr;
         char program[PATH_SIZE];
         size_t size;
 
         if (input < 0 || path_find_program("haven-inspect", program) != 0)
-                return NULL;
-        struct child_run run = {.argv = (char *[]){program, "--inventory", "-", NULL},
+                return nullptr;
+        struct child_run run = {.argv = (char *[]){program, "--inventory", "-", nullptr},
                                 .limit = INVENTORY_TIMEOUT,
                                 .input = input,
                                 .on_output = append_output,
                                 .user = memory_stream_open(&output, &size)};
         bool succeeded = child_run(&run) == 0 && run.status == 0;
         fclose(run.user);
-        return succeeded ? json_loads(output, 0, NULL) : NULL;
+        return succeeded ? json_loads(output, 0, nullptr) : nullptr;
 }
 
 /* havend's problems concern the running configuration, to which the file might add the missing resource. */
@@ -86,8 +86,7 @@ static bool is_solved(const json_t *problem, json_t *replicated)
         const char *path = strchrnul(json_get_string(problem, "object"), '/'), *directory;
         json_t *unused;
 
-        json_object_foreach(replicated, directory, unused)
-        {
+        json_object_foreach (replicated, directory, unused) {
                 if (path_is_within(path, directory) || path_is_within(directory, path))
                         return json_has_string(problem, "code", problem_state_not_replicated.code);
         }
@@ -119,13 +118,13 @@ void cli_check_state(const struct config *c, const char *socket)
         if (json_array_size(json_object_get(request, "groups")) == 0)
                 return;
         inspect_request_add_storage(request, c);
-        json_auto_t *inventory = geteuid() == 0 ? take_inventory(request) : NULL,
-                    *answer = socket ? cli_request_quietly(socket, "status") : NULL;
+        json_auto_t *inventory = geteuid() == 0 ? take_inventory(request) : nullptr,
+                    *answer = socket ? cli_request_quietly(socket, "status") : nullptr;
         const json_t *findings = json_object_get(inventory, "findings"),
                      *status = json_object_get(answer, "view"),
                      *problems = json_has_string(status, "cluster", c->cluster)
                                          ? json_object_get(status, "problems")
-                                         : NULL;
+                                         : nullptr;
         if (!inventory && !problems)
                 printf("the services were not searched for data that nothing replicates, because %s\n",
                        geteuid() == 0 ? "haven-inspect has failed" : "that requires root");

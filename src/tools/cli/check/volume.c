@@ -30,7 +30,7 @@ static bool tool_fails(char *const *argv)
 static bool lacks_module(const char *name)
 {
         return access(PATH_FORMAT("/sys/module/%s", name), F_OK) != 0 &&
-               tool_fails((char *[]){"/sbin/modprobe", "--dry-run", (char *)name, NULL});
+               tool_fails((char *[]){"/sbin/modprobe", "--dry-run", (char *)name, nullptr});
 }
 
 static bool lacks_program(const char *name)
@@ -43,7 +43,7 @@ static bool find_missing_support(const struct volume_settings *s, char text[stat
 {
         const char *module = lacks_module("drbd")                          ? "drbd"
                              : !s->volume_group[0] && lacks_module("loop") ? "loop"
-                                                                           : NULL;
+                                                                           : nullptr;
 
         if (module)
                 text_format(text, OBSTACLE_TEXT_SIZE,
@@ -56,7 +56,7 @@ static bool find_missing_support(const struct volume_settings *s, char text[stat
                 text_format(text, OBSTACLE_TEXT_SIZE, "the package %s is not installed",
                             lacks_program("drbdadm") ? "drbd-utils" : "e2fsprogs");
         else if (s->volume_group[0] && geteuid() == 0 &&
-                 tool_fails((char *[]){"/sbin/lvm", "vgs", (char *)s->volume_group, NULL}))
+                 tool_fails((char *[]){"/sbin/lvm", "vgs", (char *)s->volume_group, nullptr}))
                 text_format(
                         text, OBSTACLE_TEXT_SIZE,
                         "the volume group %s does not exist; create it, or remove 'volume-group' to use a file",
@@ -110,7 +110,7 @@ static bool is_in_volume(const char *path)
         struct stat st;
 
         return (stat(path, &st) == 0 && major(st.st_dev) == DRBD_MAJOR) ||
-               getxattr(path, PLACEHOLDER_ATTRIBUTE, NULL, 0) != -1;
+               getxattr(path, PLACEHOLDER_ATTRIBUTE, nullptr, 0) != -1;
 }
 
 static bool would_lose_protection(const struct volume_settings *s, const char *path,

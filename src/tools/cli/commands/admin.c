@@ -48,7 +48,7 @@ static enum cli_status exec_haven_admin(const struct arguments *a, const char *n
                 connection_close(&c);
                 int error = -path_find_program("haven-admin", program);
                 if (!error)
-                        execl(program, program, name, build_run_dir_path(a, "", run_dir), text, NULL);
+                        execl(program, program, name, build_run_dir_path(a, "", run_dir), text, nullptr);
                 status = cli_fail(
                         "cannot run haven-admin: %s; it is missing if haven was built with -Dmirror=disabled",
                         strerror(error ? error : errno));
@@ -61,7 +61,7 @@ enum cli_status command_apply(const struct command *command, const struct argume
         const char *within = a->value[OPTION_CONFIRM], *restore = a->value[OPTION_RESTORE];
         const char *removed = a->value[OPTION_REMOVE_NODE];
         span confirm = SPAN_ZERO;
-        char *end = NULL;
+        char *end = nullptr;
         json_int_t number = restore ? strtoll(restore, &end, 10) : 0;
 
         if (within && (span_parse(within, &confirm) != 0 || confirm.us < span_s(1).us))
@@ -106,7 +106,7 @@ static int exec_apply(const void *arguments)
 bool cli_apply_config_file(const char *socket, const char *path)
 {
         const struct arguments a = {
-                .socket = socket, .count = 1, .positional = (char *[]){(char *)path, NULL}};
+                .socket = socket, .count = 1, .positional = (char *[]){(char *)path, nullptr}};
 
         fflush(stdout);
         return child_wait(child_fork(exec_apply, &a)) == 0;
@@ -148,7 +148,7 @@ enum cli_status command_copy(const struct command *command, const struct argumen
                 n -= n > 1 && a->positional[i][n - 1] == '/'; /* as the shell's completion writes it */
                 if (json_array_append_new(paths, json_stringn(a->positional[i], n)) != 0) {
                         json_decref(paths);
-                        return exec_haven_admin(a, "copy", NULL);
+                        return exec_haven_admin(a, "copy", nullptr);
                 }
         }
         return exec_haven_admin(a, "copy",
@@ -164,7 +164,7 @@ enum cli_status command_rotate_key(const struct command *command, const struct a
 
 enum cli_status command_report(const struct command *command, const struct arguments *a)
 {
-        time_t now = time(NULL);
+        time_t now = time(nullptr);
         char name[64];
         struct tm tm;
 

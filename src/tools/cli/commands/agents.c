@@ -114,17 +114,15 @@ static const char *find_group_using_resource(const json_t *status, const char *n
         const json_t *group, *resource;
         size_t g, i;
 
-        json_array_foreach(json_object_get(json_object_get(status, "view"), "groups"), g, group)
-        {
-                json_array_foreach(json_object_get(group, "resources"), i, resource)
-                {
+        json_array_foreach (json_object_get(json_object_get(status, "view"), "groups"), g, group) {
+                json_array_foreach (json_object_get(group, "resources"), i, resource) {
                         if (json_has_string(resource, "kind", "ocf") &&
                             json_has_string(resource, "name", name) &&
                             !json_has_string(group, "state", "stopped"))
                                 return json_get_string(group, "name");
                 }
         }
-        return NULL;
+        return nullptr;
 }
 
 /* Returns true if the test may proceed. If the resource manages data, asks the user for confirmation first,
@@ -176,14 +174,14 @@ static enum cli_status test_resource(const struct arguments *a, const struct con
  * NULL `path` selects the machine's own configuration. */
 static enum cli_status agents_test_resource(const struct arguments *a, const char *what, const char *path)
 {
-        bool is_section = strchr(what, '{') != NULL;
+        bool is_section = strchr(what, '{') != nullptr;
 
         if (is_section && !text_starts_with(what + strspn(what, " \t\r\n"), "ocf"))
                 return cli_fail("'%s' is not an ocf section; write 'ocf NAME { agent = PROVIDER:TYPE }'",
                                 what);
         auto_config struct config *c =
                 is_section ? cli_parse_trial_group("", what) : cli_load_config_file(path);
-        const struct config_resource *found = NULL;
+        const struct config_resource *found = nullptr;
 
         if (!c)
                 return CLI_FAILED;
@@ -257,8 +255,7 @@ static void print_parameter(const json_t *p)
                 printf(" (reloadable)");
         if (own[0])
                 print_text(stdout, " = %s", own);
-        json_array_foreach(json_object_get(p, "choices"), i, choice)
-        {
+        json_array_foreach (json_object_get(p, "choices"), i, choice) {
                 print_text(stdout, "%s%s", i ? "|" : "  ", json_string_value(choice));
         }
         putchar('\n');
@@ -272,8 +269,7 @@ static void print_recommended_timeouts(const json_t *meta)
         char text[SPAN_TEXT_SIZE];
         size_t i;
 
-        json_array_foreach(json_object_get(meta, "actions"), i, action)
-        {
+        json_array_foreach (json_object_get(meta, "actions"), i, action) {
                 const char *name = json_get_string(action, "name");
                 json_int_t interval = json_get_integer(action, "interval");
                 if (!TEXT_IS_ONE_OF(name, "start", "stop", "monitor"))
@@ -297,8 +293,7 @@ static void print_example_section(const char *agent, const json_t *meta)
                "  ocf NAME {\n"
                "      agent = %s\n",
                agent);
-        json_array_foreach(json_object_get(meta, "parameters"), i, p)
-        {
+        json_array_foreach (json_object_get(meta, "parameters"), i, p) {
                 if (!json_get_bool(p, "required"))
                         continue;
                 print_line(stdout, 0, "      %s = ...", json_get_string(p, "name"));
@@ -335,8 +330,7 @@ static enum cli_status describe_agent(const char *agent, bool as_json)
                 printf("\nParameters:\n");
                 const json_t *p;
                 size_t i;
-                json_array_foreach(json_object_get(meta, "parameters"), i, p)
-                {
+                json_array_foreach (json_object_get(meta, "parameters"), i, p) {
                         print_parameter(p);
                 }
                 print_recommended_timeouts(meta);
@@ -368,7 +362,7 @@ static enum cli_status list_agents(bool as_json)
 
 enum cli_status command_agents(const struct command *command, const struct arguments *a)
 {
-        const char *word = a->count ? a->positional[0] : NULL;
+        const char *word = a->count ? a->positional[0] : nullptr;
 
         if (a->given[OPTION_TRY] && a->given[OPTION_JSON] && !cli_result_begin())
                 return CLI_FAILED;

@@ -50,8 +50,8 @@ static void print_disk_description(const struct config_resource *r)
         if (access(r->filesystem.device, R_OK) == -1 || path_find_program("haven-mount", path) != 0)
                 return;
         text_format(device, sizeof(device), "OCF_RESKEY_device=%s", r->filesystem.device);
-        struct child_run run = {.argv = (char *[]){path, "describe", NULL},
-                                .env = (char *[]){device, "OCF_RESKEY_record=none", NULL},
+        struct child_run run = {.argv = (char *[]){path, "describe", nullptr},
+                                .env = (char *[]){device, "OCF_RESKEY_record=none", nullptr},
                                 .limit = HAVEN_MOUNT_TIMEOUT,
                                 .output = output,
                                 .size = sizeof(output)};
@@ -92,10 +92,11 @@ static struct config *read_config_from_stdin(void)
 {
         char why[SOURCE_REASON_SIZE];
         auto_free char *text = config_source_read_fd(STDIN_FILENO, why);
-        struct config *c = text ? config_parse(text, "standard input", config_error_to_stderr, NULL) : NULL;
+        struct config *c =
+                text ? config_parse(text, "standard input", config_error_to_stderr, nullptr) : nullptr;
 
         if (!text)
-                config_error_to_stderr(NULL, "standard input", 0, why);
+                config_error_to_stderr(nullptr, "standard input", 0, why);
         return c;
 }
 
@@ -103,12 +104,12 @@ struct config *cli_load_config_file(const char *path)
 {
         if (path && strcmp(path, "-") == 0)
                 return read_config_from_stdin();
-        return config_load(path ? path : cli_default_config_path(), config_error_to_stderr, NULL);
+        return config_load(path ? path : cli_default_config_path(), config_error_to_stderr, nullptr);
 }
 
 struct config *cli_load_config(const struct arguments *a)
 {
-        return cli_load_config_file(a->count ? a->positional[0] : NULL);
+        return cli_load_config_file(a->count ? a->positional[0] : nullptr);
 }
 
 static void on_trial_error(void *user, const char *file, int line, const char *text)
@@ -122,7 +123,7 @@ struct config *cli_parse_trial_group(const char *prefix, const char *section)
                 "cluster try { } node here { address = 192.0.2.1 } group try { nodes = here %s%s }", prefix,
                 section);
 
-        return config_parse(text, "--try", on_trial_error, NULL);
+        return config_parse(text, "--try", on_trial_error, nullptr);
 }
 
 static void print_text_and_duration(const char *before, span s)

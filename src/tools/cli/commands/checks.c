@@ -158,7 +158,7 @@ static enum cli_status print_all_checks(const json_t *status, const json_t *chec
  * monitor. */
 enum cli_status command_checks(const struct command *command, const struct arguments *a)
 {
-        json_auto_t *status = NULL, *answer = NULL;
+        json_auto_t *status = nullptr, *answer = nullptr;
 
         if (a->given[OPTION_TRY])
                 return command_try_check(a->value[OPTION_TRY], a->given[OPTION_JSON]);
@@ -180,7 +180,7 @@ enum cli_status command_checks(const struct command *command, const struct argum
 static enum cli_status send_alert_command(const struct arguments *a, const char *command, const char *about,
                                           const char *duration, const char *text)
 {
-        json_auto_t *answer = NULL;
+        json_auto_t *answer = nullptr;
         json_t *request = json_pack("{s:s, s:s, s:s*, s:s*}", "command", command, "about", about, "for",
                                     duration, "text", text);
 
@@ -194,7 +194,7 @@ static enum cli_status send_alert_command(const struct arguments *a, const char 
 
 static bool test_alert(const struct arguments *a, const char *name)
 {
-        json_auto_t *answer = NULL;
+        json_auto_t *answer = nullptr;
 
         printf("alert %s: ", name);
         fflush(stdout);
@@ -209,7 +209,7 @@ static bool test_alert(const struct arguments *a, const char *name)
 
 enum cli_status command_test_alert(const struct command *command, const struct arguments *a)
 {
-        json_auto_t *answer = NULL;
+        json_auto_t *answer = nullptr;
         enum cli_status r = cli_query(a->socket, "checks", &answer);
 
         if (r != CLI_OK)
@@ -229,14 +229,14 @@ enum cli_status command_test_alert(const struct command *command, const struct a
 
 enum cli_status command_ack(const struct command *command, const struct arguments *a)
 {
-        return send_alert_command(a, command->name, a->positional[0], NULL,
-                                  a->count > 1 ? a->positional[1] : NULL);
+        return send_alert_command(a, command->name, a->positional[0], nullptr,
+                                  a->count > 1 ? a->positional[1] : nullptr);
 }
 
 enum cli_status command_silence(const struct command *command, const struct arguments *a)
 {
         bool reason = a->count > 2 && strchr(a->positional[a->count - 1], ' ');
-        const char *text = reason ? a->positional[a->count - 1] : NULL;
+        const char *text = reason ? a->positional[a->count - 1] : nullptr;
         enum cli_status r = CLI_OK;
         span duration;
 

@@ -13,9 +13,9 @@
 
 #define POLL_INTERVAL_MS 100
 
-static void __attribute__((format(printf, 4, 0)))
-report_operation_state(struct cli_db_context *run, const char *state, const char *node, const char *format,
-                       va_list args)
+static void __attribute__((format(printf, 4, 0))) report_operation_state(struct cli_db_context *run,
+                                                                         const char *state, const char *node,
+                                                                         const char *format, va_list args)
 {
         char text[768], line[sizeof(run->last_printed)];
         bool failed = strcmp(state, "failed") == 0, running = strcmp(state, "running") == 0;
@@ -30,7 +30,7 @@ report_operation_state(struct cli_db_context *run, const char *state, const char
         if (run->arguments->given[OPTION_JSON]) {
                 json_auto_t *json =
                         json_pack("{s:s, s:s, s:s?, s:s, s:s}", "operation", run->operation, "group",
-                                  run->group, "node", node[0] ? node : NULL, "state", state, "text", text);
+                                  run->group, "node", node[0] ? node : nullptr, "state", state, "text", text);
                 /* Set "changed" in the final line of every operation except 'status'. This includes a failed
                  * operation, which may have completed some of its steps. */
                 if (!running)
@@ -75,7 +75,7 @@ bool cli_db_fail(struct cli_db_context *run, const char *node, const char *forma
 
 void cli_db_poll_sleep(void)
 {
-        nanosleep(&(struct timespec){.tv_nsec = POLL_INTERVAL_MS * 1000000L}, NULL);
+        nanosleep(&(struct timespec){.tv_nsec = POLL_INTERVAL_MS * 1000000L}, nullptr);
 }
 
 json_t *cli_db_request(struct cli_db_context *run, json_t *request)
@@ -100,7 +100,7 @@ static json_t *request_or_fail(struct cli_db_context *run, const char *node, jso
                        cli_daemon_version_differs(answer, release);
         cli_db_fail(run, node, "%s", too_old ? release : json_get_string(answer, "error"));
         json_decref(answer);
-        return NULL;
+        return nullptr;
 }
 
 bool cli_db_send_group_command(struct cli_db_context *run, const char *command, const char *node)
@@ -110,7 +110,7 @@ bool cli_db_send_group_command(struct cli_db_context *run, const char *command, 
         json_auto_t *answer = request_or_fail(
                 run, "", strcmp(command, "move") == 0 ? cli_add_force(run->arguments, request) : request);
 
-        return answer != NULL;
+        return answer != nullptr;
 }
 
 json_t *cli_db_start_operation(struct cli_db_context *run, const char *node, const char *operation,
@@ -142,7 +142,7 @@ bool cli_db_run_operation(struct cli_db_context *run, const char *node, const ch
                json_has_string(server, "state", "running")) {
                 json_decref(server);
                 cli_db_poll_sleep();
-                server = cli_db_start_operation(run, node, "status", NULL);
+                server = cli_db_start_operation(run, node, "status", nullptr);
                 if (json_has_string(server, "state", "running"))
                         cli_db_report_progress(run, node, "%s", json_get_string(server, "text"));
         }
@@ -160,8 +160,8 @@ bool cli_db_run_operation(struct cli_db_context *run, const char *node, const ch
 bool cli_db_fetch_group_status(struct cli_db_context *run, struct view_group *ret_group)
 {
         json_auto_t *answer = request_or_fail(run, "", json_pack("{s:s}", "command", "status"));
-        auto_free struct view *v = answer ? cli_decode_status(answer) : NULL;
-        const struct view_group *g = v ? view_find_group(v, run->group) : NULL;
+        auto_free struct view *v = answer ? cli_decode_status(answer) : nullptr;
+        const struct view_group *g = v ? view_find_group(v, run->group) : nullptr;
 
         if (g && g->replica_count > 0) {
                 *ret_group = *g;

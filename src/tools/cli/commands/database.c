@@ -93,7 +93,7 @@ static bool check_server_configs(struct cli_db_context *run, struct restart_plan
                 if (!p->selected[i])
                         continue;
                 cli_db_report_progress(run, p->group.replica[i].node, "checking the configuration");
-                json_auto_t *server = cli_db_start_operation(run, p->group.replica[i].node, "check", NULL);
+                json_auto_t *server = cli_db_start_operation(run, p->group.replica[i].node, "check", nullptr);
                 if (!server)
                         return false;
                 if (i == p->primary) {
@@ -107,7 +107,7 @@ static bool check_server_configs(struct cli_db_context *run, struct restart_plan
 static bool restart_replica(struct cli_db_context *run, const char *node)
 {
         cli_db_report_progress(run, node, "restarting the replica");
-        return cli_db_run_operation(run, node, "restart", NULL);
+        return cli_db_run_operation(run, node, "restart", nullptr);
 }
 
 /* Waits until the database server on `node` is a replica that has caught up with the primary. Returns the
@@ -118,7 +118,7 @@ static long long wait_until_replica_ready(struct cli_db_context *run, const char
         long long pid = -1;
 
         while (pid == -1 && run->status == CLI_OK) {
-                json_auto_t *server = cli_db_start_operation(run, node, "status", NULL);
+                json_auto_t *server = cli_db_start_operation(run, node, "status", nullptr);
 
                 if (json_get_bool(server, "ready"))
                         pid = json_get_integer(server, "pid");
@@ -162,7 +162,7 @@ static bool restart_by_switchover(struct cli_db_context *run, const struct resta
                         "an outage, run 'haven stop --wait %s' and 'haven start %s'",
                         run->group, run->group);
         cli_db_report_progress(run, former, "switching over to a replica");
-        if (!cli_db_send_group_command(run, "move", NULL) || !cli_db_wait_started(run, &now, &now))
+        if (!cli_db_send_group_command(run, "move", nullptr) || !cli_db_wait_started(run, &now, &now))
                 return false;
         cli_db_report_progress(run, "", "the primary is now %s", now.node);
         long long pid = wait_until_replica_ready(run, former);
@@ -237,14 +237,14 @@ static json_t *fetch_server_status(struct cli_db_context *run, const char *node)
         const json_t *server = json_object_get(answer, "database");
         bool busy = json_has_string(server, "state", "running");
 
-        return !answer ? NULL
+        return !answer ? nullptr
                        : json_pack("{s:s, s:s, s:s, s:b, s:b, s:s?}", "node", node, "role",
                                    server ? json_get_string(server, "role") : "unknown", "text",
                                    server ? json_get_string(server, "text")
                                           : json_get_string(answer, "error"),
                                    "paused", json_get_bool(server, "paused"), "restart_pending",
                                    json_get_bool(server, "restart_pending"), "operation",
-                                   busy ? json_get_string(server, "operation") : NULL);
+                                   busy ? json_get_string(server, "operation") : nullptr);
 }
 
 static void print_server_status(const json_t *line)
@@ -267,9 +267,9 @@ static void show_status(struct cli_db_context *run, const char *node)
         for (int i = 0; i < g.replica_count && run->status == CLI_OK; i++) {
                 json_auto_t *line = !node || strcmp(node, g.replica[i].node) == 0
                                             ? fetch_server_status(run, g.replica[i].node)
-                                            : NULL;
+                                            : nullptr;
 
-                any |= line != NULL;
+                any |= line != nullptr;
                 if (line && run->arguments->given[OPTION_JSON]) {
                         cli_print_json(line, JSON_COMPACT);
                 } else if (line) {
@@ -285,7 +285,7 @@ static void show_status(struct cli_db_context *run, const char *node)
 static void pause_replica(struct cli_db_context *run, const char *node)
 {
         const struct arguments *a = run->arguments;
-        const char *duration = a->count > 3 ? a->positional[a->count - 1] : NULL;
+        const char *duration = a->count > 3 ? a->positional[a->count - 1] : nullptr;
 
         if (cli_db_run_operation(run, node, "pause", duration))
                 cli_db_report_done(run, node, "replay is paused%s%s", duration ? " for " : "",
@@ -313,19 +313,19 @@ static void replay_replica(struct cli_db_context *run, const char *node)
         const char *time = run->arguments->positional[4];
 
         run->until = parse_time(time);
-        if (cli_db_run_operation(run, node, "replay", NULL))
+        if (cli_db_run_operation(run, node, "replay", nullptr))
                 cli_db_report_done(run, node, "replay has stopped before %s, and the data can be read", time);
 }
 
 static void resume_replica(struct cli_db_context *run, const char *node)
 {
-        if (cli_db_run_operation(run, node, "resume", NULL))
+        if (cli_db_run_operation(run, node, "resume", nullptr))
                 cli_db_report_done(run, node, "replay is no longer paused");
 }
 
 static void rebuild_replica(struct cli_db_context *run, const char *node)
 {
-        if (cli_db_run_operation(run, node, "rebuild", NULL))
+        if (cli_db_run_operation(run, node, "rebuild", nullptr))
                 cli_db_report_done(run, node, "the replica was rebuilt");
 }
 
@@ -351,10 +351,10 @@ static void make_node_data_authoritative(struct cli_db_context *run, const char 
 {
         struct view_group g;
 
-        if (!cli_db_run_operation(run, node, "adopt", NULL) || !force_move_to_node(run, node))
+        if (!cli_db_run_operation(run, node, "adopt", nullptr) || !force_move_to_node(run, node))
                 return;
         cli_db_report_progress(run, node, "the group now uses this node's data");
-        if (cli_db_send_group_command(run, "start", NULL) && cli_db_wait_started(run, NULL, &g))
+        if (cli_db_send_group_command(run, "start", nullptr) && cli_db_wait_started(run, nullptr, &g))
                 cli_db_report_done(run, "", "%s is the primary; the other nodes are resynchronizing with it",
                                    g.node);
 }
@@ -422,7 +422,7 @@ enum cli_status command_database(const struct command *command, const struct arg
                                              .sections = "postgresql, mariadb or mysql",
                                              .status = check_arguments(command, a, subcommand)};
                 if (run.status == CLI_OK)
-                        subcommand->run(&run, a->count > 2 ? a->positional[2] : NULL);
+                        subcommand->run(&run, a->count > 2 ? a->positional[2] : nullptr);
                 return run.status;
         }
         return command_usage_error(command, "unknown operation '%s'", a->positional[0]);

@@ -445,7 +445,7 @@ static int format_disk_area(const struct disk_device *device, const struct confi
                             const char *path)
 {
         static alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
-        struct disk_header h = {.node_count = nodes, .made = (uint64_t)time(NULL)};
+        struct disk_header h = {.node_count = nodes, .made = (uint64_t)time(nullptr)};
         uint64_t bytes = DISK_REQUIRED_SIZE(nodes);
         bool shown = isatty(STDERR_FILENO);
         int error = 0;
@@ -549,7 +549,7 @@ static void print_disk_text(const char *path, const struct disk_header *h,
                             const struct node_disk_records *slot)
 {
         char uuid[37], made[32] = "", age[DURATION_TEXT_SIZE];
-        time_t at = (time_t)h->made, now = time(NULL);
+        time_t at = (time_t)h->made, now = time(nullptr);
         struct tm tm;
 
         format_uuid(h->uuid, uuid);

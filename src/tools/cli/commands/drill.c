@@ -125,7 +125,7 @@ static void *client_thread_main(void *user)
         }
         for (int i = 0; i < PENDING_CONNECTS_MAX; i++)
                 cleanup_close(&asked[i].fd);
-        return NULL;
+        return nullptr;
 }
 
 /* Starts a client that connects to `address` and `port`. `address` must have passed
@@ -138,13 +138,13 @@ static struct drill_client *drill_client_new(const struct ip *address, int port)
         struct drill_client *c = calloc(1, sizeof(*c));
 
         if (!c)
-                return NULL;
+                return nullptr;
         c->accept_refusal = port == 0;
         c->size = ip_to_sockaddr(address, (uint16_t)(port ? port : DISCARD_PORT), &c->address);
-        pthread_mutex_init(&c->lock, NULL);
-        if (pthread_create(&c->thread, NULL, client_thread_main, c) != 0) {
+        pthread_mutex_init(&c->lock, nullptr);
+        if (pthread_create(&c->thread, nullptr, client_thread_main, c) != 0) {
                 free(c);
-                return NULL;
+                return nullptr;
         }
         return c;
 }
@@ -154,7 +154,7 @@ static void drill_client_free(struct drill_client *c)
         if (!c)
                 return;
         c->stop_requested = true;
-        pthread_join(c->thread, NULL);
+        pthread_join(c->thread, nullptr);
         pthread_mutex_destroy(&c->lock);
         free(c);
 }
@@ -237,7 +237,7 @@ static enum cli_status send_drill_request(const struct drill_context *d, const c
                                           char *text, size_t size)
 {
         char duration[SPAN_TEXT_SIZE];
-        json_auto_t *answer = NULL;
+        json_auto_t *answer = nullptr;
         json_t *request = json_pack("{s:s, s:s, s:s, s:s}", "command", "drill", "group", d->group, "text",
                                     what, "who", cli_user_name());
 
@@ -371,7 +371,7 @@ static enum cli_status recover_from_failed_drill(struct drill_context *d)
                 return status;
         (void)move_back(d); /* After a refusal, the cluster's own recovery remains. */
         d->before.watch.is_returning = true;
-        if (wait_for_service(d, NULL, true, MOVE_TIMEOUT) != CLI_OK)
+        if (wait_for_service(d, nullptr, true, MOVE_TIMEOUT) != CLI_OK)
                 return cli_fail(
                         "failover test failed: %s, and the group is not running; see 'haven explain %s'",
                         failure, d->group);

@@ -49,13 +49,11 @@ static void print_collected_events(const struct event_reader *r, const json_t *s
         int width = 0;
         size_t i;
 
-        json_array_foreach(r->collected, i, one)
-        {
+        json_array_foreach (r->collected, i, one) {
                 int n = (int)json_string_length(json_object_get(one, "node"));
                 width = n > width ? n : width;
         }
-        json_array_foreach(r->collected, i, one)
-        {
+        json_array_foreach (r->collected, i, one) {
                 if (r->args->given[OPTION_JSON])
                         print_event(r->args, one);
                 else if (view_event_from_json(one, &e) == 0)
@@ -63,8 +61,7 @@ static void print_collected_events(const struct event_reader *r, const json_t *s
                                                    cli_use_color(), stdout);
         }
         fflush(stdout);
-        json_array_foreach(silent, i, one)
-        {
+        json_array_foreach (silent, i, one) {
                 fprintf(stderr,
                         "haven: no events received from %s, which is unreachable; run 'haven events' on that node\n",
                         json_string_value(one));
@@ -173,7 +170,7 @@ static enum cli_status receive_events(struct event_reader *r)
 enum cli_status command_events(const struct command *command, const struct arguments *a)
 {
         bool all = a->given[OPTION_ALL], follow = a->given[OPTION_FOLLOW];
-        struct event_reader r = {.args = a, .subject_filter = a->count ? a->positional[0] : NULL};
+        struct event_reader r = {.args = a, .subject_filter = a->count ? a->positional[0] : nullptr};
         const char *count = a->value[OPTION_COUNT];
         int maximum = all ? ALL_NODES_EVENT_COUNT_MAX : EVENT_COUNT_MAX;
         long n = REQUEST_EVENT_COUNT_DEFAULT;
@@ -192,13 +189,13 @@ enum cli_status command_events(const struct command *command, const struct argum
                 return status;
         limit_wait(&r);
         r.max_collected = (size_t)n;
-        r.collected = all || r.subject_filter ? json_array() : NULL;
+        r.collected = all || r.subject_filter ? json_array() : nullptr;
         /* To filter by group or node, request as many events as possible and filter them in this process. */
         send_events_request(&r, follow && !r.collected, r.subject_filter ? maximum : (int)n);
         status = receive_events(&r);
         if (status == CLI_OK && follow && r.collected) {
                 json_decref(r.collected);
-                r.collected = NULL;
+                r.collected = nullptr;
                 send_events_request(&r, true, EVENT_COUNT_MAX);
                 status = receive_events(&r);
         }

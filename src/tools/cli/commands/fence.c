@@ -42,7 +42,7 @@ static enum cli_status require_confirmation(const struct arguments *a, const cha
 static enum cli_status confirm_and_send(const struct command *command, const struct arguments *a,
                                         const char *question, char *text, size_t size)
 {
-        json_auto_t *answer = NULL;
+        json_auto_t *answer = nullptr;
         enum cli_status status = require_confirmation(a, question);
 
         if (status == CLI_OK)
@@ -62,7 +62,7 @@ static enum cli_status wait_for_fence_result(const struct arguments *a)
         bool begun = false;
 
         for (int waited = 0; waited < FENCE_TIMEOUT_S * 1000; waited += POLL_INTERVAL_MS) {
-                json_auto_t *answer = NULL;
+                json_auto_t *answer = nullptr;
                 enum cli_status status = cli_query(a->socket, "status", &answer);
                 if (status != CLI_OK)
                         return status;

@@ -54,7 +54,7 @@ static bool parse_snapshot_line(const char *line, struct lvm_snapshot *ret)
 
         if (sscanf(line, " %127[^/ \n]/%127[^/ \n]/%127[^/ \n]/%" SCNu64 "/%31[^/ \n]", s.volume_group,
                    s.name, s.origin, &s.size, s.used_percent) < 4 ||
-            strstr(s.name, SNAPSHOT_NAME_MARKER) == NULL)
+            strstr(s.name, SNAPSHOT_NAME_MARKER) == nullptr)
                 return false;
         *ret = s;
         return true;
@@ -82,7 +82,7 @@ static void print_snapshot(const struct lvm_snapshot *s, json_t *to)
         if (to)
                 json_array_append_new(to,
                                       json_pack("{s:s, s:I, s:f}", "path", path, "size", (json_int_t)s->size,
-                                                "used_percent", strtod(s->used_percent, NULL)));
+                                                "used_percent", strtod(s->used_percent, nullptr)));
         else
                 printf("  %12" PRIu64 "  %s, %s %% used\n", s->size, path,
                        s->used_percent[0] ? s->used_percent : "0");
@@ -125,7 +125,7 @@ static const char *query_logical_volumes(char message[static LVM_OUTPUT_SIZE])
         struct child_run run = {.argv = (char *[]){lvm, "lvs", "--config",
                                                    "devices { filter=[\"r|/dev/drbd.*|\"] }", "--noheadings",
                                                    "--nosuffix", "--units", "b", "--separator", "/", "-o",
-                                                   "vg_name,lv_name,origin,lv_size,data_percent", NULL},
+                                                   "vg_name,lv_name,origin,lv_size,data_percent", nullptr},
                                 .limit = LVM_TIMEOUT,
                                 .output = message,
                                 .size = LVM_OUTPUT_SIZE};
@@ -133,9 +133,9 @@ static const char *query_logical_volumes(char message[static LVM_OUTPUT_SIZE])
         if (geteuid() != 0)
                 return "permission denied; run as root";
         if (access(lvm, X_OK) == -1)
-                return NULL; /* Without LVM, there are no snapshots. */
+                return nullptr; /* Without LVM, there are no snapshots. */
         return child_run(&run) == 0 && run.status == 0
-                       ? NULL
+                       ? nullptr
                        : "the LVM command 'lvs' failed; run it to see the error";
 }
 
@@ -144,7 +144,7 @@ static const char *query_logical_volumes(char message[static LVM_OUTPUT_SIZE])
 static enum cli_status cli_show_drbd_snapshots(const struct config_group *g, const struct config_resource *r,
                                                json_t *all)
 {
-        json_t *snapshots = all ? json_array() : NULL;
+        json_t *snapshots = all ? json_array() : nullptr;
         struct lvm_snapshot last = {0};
         auto_free char *message = config_xcalloc(1, LVM_OUTPUT_SIZE);
 
@@ -180,9 +180,9 @@ static void print_receiver_settings(const struct config_resource *r)
         struct setting_target from = {.object = (void *)r};
         const struct config_setting *setting;
 
-        for (size_t i = 0; (setting = schema_next_setting("mirror", NULL, &i));) {
+        for (size_t i = 0; (setting = schema_next_setting("mirror", nullptr, &i));) {
                 const char *name = config_receiver_setting_name(setting);
-                auto_free char *text = name ? config_format_setting(setting, &from) : NULL;
+                auto_free char *text = name ? config_format_setting(setting, &from) : nullptr;
                 if (text && text[0] && strcmp(text, "{}") != 0)
                         printf("    %s = %s\n", name, text);
         }
@@ -280,7 +280,7 @@ struct file_totals {
 
 static void list_quarantined_files(const char *quarantine, json_t *to, struct file_totals *found)
 {
-        char *paths[] = {(char *)quarantine, NULL};
+        char *paths[] = {(char *)quarantine, nullptr};
         FTS *walk = fts_open(paths, FTS_PHYSICAL | FTS_NOCHDIR, compare_by_name);
 
         for (FTSENT *e; walk && (e = fts_read(walk));) {
@@ -304,7 +304,7 @@ static void list_quarantined_files(const char *quarantine, json_t *to, struct fi
 static enum cli_status show_mirror_quarantine(const struct config_resource *r, json_t *all)
 {
         char quarantine[QUARANTINE_PATH_COUNT][PATH_MAX];
-        json_t *files = all ? json_array() : NULL;
+        json_t *files = all ? json_array() : nullptr;
         struct file_totals found = {0};
         const char *first = "";
 
@@ -369,10 +369,10 @@ enum cli_status command_files(const struct command *command, const struct argume
                         "--force and --accept-loss require a DIRECTORY: specify the path of the mirrored directory");
         if (a->given[OPTION_JSON] && (orders || a->given[OPTION_RECEIVER]) && !cli_result_begin())
                 return CLI_FAILED;
-        auto_config struct config *c = cli_load_config_file(NULL);
+        auto_config struct config *c = cli_load_config_file(nullptr);
         if (c && a->given[OPTION_RECEIVER])
                 return cli_print_receiver_config(c, a->value[OPTION_RECEIVER]);
-        json_t *all = a->given[OPTION_JSON] && !orders ? json_array() : NULL;
+        json_t *all = a->given[OPTION_JSON] && !orders ? json_array() : nullptr;
         for (size_t g = 0; c && g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++) {
                         const struct config_resource *r = &c->group[g].resource[i];

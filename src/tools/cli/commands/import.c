@@ -31,7 +31,7 @@ static const struct {
 static enum cli_status write_new_file(const char *path, const char *text, size_t size, bool secret)
 {
         int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, secret ? 0600 : 0644);
-        FILE *f = fd == -1 ? NULL : fdopen(fd, "w");
+        FILE *f = fd == -1 ? nullptr : fdopen(fd, "w");
 
         if (!f)
                 return errno == EEXIST
@@ -52,7 +52,7 @@ static enum cli_status write_new_file(const char *path, const char *text, size_t
 static enum cli_status write_import_result(struct import *im, const char *path)
 {
         enum cli_status status = CLI_OK;
-        char *text = NULL, *report = NULL;
+        char *text = nullptr, *report = nullptr;
         size_t size = 0, report_size = 0;
         FILE *to = open_memstream(&text, &size), *remarks = open_memstream(&report, &report_size);
 
@@ -89,7 +89,7 @@ enum cli_status command_import(const struct command *command, const struct argum
                 return command_usage_error(command, "%s: missing argument; specify %s", importers[i].name,
                                            importers[i].words);
         import_init(&im);
-        im.to_file = path != NULL;
+        im.to_file = path != nullptr;
         import_read_machine_info(&im, "/etc/hosts");
         importers[i].read(&im, a->count - 1, a->positional + 1);
         bool existed = path && access(path, F_OK) == 0;

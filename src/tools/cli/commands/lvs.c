@@ -20,8 +20,7 @@ static bool has_stale_ipvs_table(const json_t *lvs)
         const json_t *director;
         size_t i;
 
-        json_array_foreach(json_object_get(lvs, "directors"), i, director)
-        {
+        json_array_foreach (json_object_get(lvs, "directors"), i, director) {
                 if (json_has_string(director, "state", "active") &&
                     json_get_integer(director, "read_ms_ago") > STALE_AFTER_MS)
                         return true;
@@ -43,7 +42,7 @@ static enum cli_status fetch_fresh_ipvs_tables(const char *socket, const char *c
 
 enum cli_status command_lvs(const struct command *command, const struct arguments *a)
 {
-        json_auto_t *answer = NULL;
+        json_auto_t *answer = nullptr;
 
         enum cli_status status = fetch_fresh_ipvs_tables(a->socket, command->name, &answer);
         if (status != CLI_OK)
@@ -61,7 +60,7 @@ enum cli_status command_lvs(const struct command *command, const struct argument
 
 enum cli_status command_drain(const struct command *command, const struct arguments *a)
 {
-        json_auto_t *answer = NULL;
+        json_auto_t *answer = nullptr;
         enum cli_status status = cli_request(
                 a->socket, json_pack("{s:s, s:s}", "command", command->name, "server", a->positional[0]),
                 CLI_QUERY_TIMEOUT_S, &answer);

@@ -71,7 +71,7 @@ static int connect_to_mirror(struct cli_mirror_context *run)
 
 static void set_request_target(const struct cli_mirror_context *run, int node, json_t *request)
 {
-        const struct ip *ip = node >= 0 ? config_node_ip(&run->config->node[node]) : NULL;
+        const struct ip *ip = node >= 0 ? config_node_ip(&run->config->node[node]) : nullptr;
         char address[IP_TEXT_SIZE] = "-";
 
         if (ip)
@@ -92,7 +92,7 @@ static json_t *receive_message(struct cli_mirror_context *run, int fd, span sile
         int64_t ms = silence.us / 1000;
         int ready = poll(&p, 1, ms <= 0 || ms > INT_MAX ? -1 : (int)ms);
         ssize_t n = ready > 0 ? recv(fd, text, sizeof(text), 0) : 0;
-        json_t *message = n > 0 ? json_loadb(text, (size_t)n, 0, NULL) : NULL;
+        json_t *message = n > 0 ? json_loadb(text, (size_t)n, 0, nullptr) : nullptr;
 
         if (!message)
                 text_copy(
@@ -125,13 +125,13 @@ static bool cli_mirror_request(struct cli_mirror_context *run, int node, json_t 
                 json_auto_t *message = receive_message(run, fd, silence);
                 const json_t *row = json_object_get(message, "row");
 
-                more = row != NULL;
+                more = row != nullptr;
                 if (row)
                         on_row(run, row, user);
                 else if (json_object_get(message, "error"))
                         text_copy(run->error, sizeof(run->error), json_get_string(message, "error"));
                 else
-                        succeeded = message != NULL;
+                        succeeded = message != nullptr;
         }
         return succeeded;
 }
@@ -355,8 +355,7 @@ static size_t print_files_in_state(const struct cli_mirror_context *run, const j
         size_t i, count = 0;
         char date[DATE_SIZE];
 
-        json_array_foreach(rows, i, row)
-        {
+        json_array_foreach (rows, i, row) {
                 if (strcmp(json_get_string(row, "state"), state) != 0)
                         continue;
                 count++;
@@ -384,7 +383,7 @@ static void explain_restore(const struct cli_mirror_context *run, const json_t *
 
         for (size_t i = 0; i < json_array_size(rows); i++) {
                 restarted |= json_has_string(json_array_get(rows, i), "state", "restarted");
-                replaced |= json_object_get(json_array_get(rows, i), "replaced") != NULL;
+                replaced |= json_object_get(json_array_get(rows, i), "replaced") != nullptr;
         }
         for (const struct config_resource *r = run->mirror; r < g->resource + g->resource_count; r++)
                 has_services |= r->kind != RESOURCE_MIRROR && r->kind != RESOURCE_ADDRESS;
@@ -484,7 +483,7 @@ static void cli_mirror_wait_for_replicas(struct cli_mirror_context *run)
         json_t *request =
                 json_pack("{s:s, s:I}", "operation", "wait", "timeout_ms", (json_int_t)(timeout.us / 1000));
         if (!cli_mirror_request(run, MIRROR_NODE_PRIMARY, request, span_add(timeout, TIMEOUT_MARGIN),
-                                print_replica, NULL))
+                                print_replica, nullptr))
                 cli_mirror_report_error(run, MIRROR_NODE_PRIMARY);
         else if (!run->arguments->given[OPTION_JSON])
                 printf("%s: all replicas are up to date\n", run->mirror->name);
@@ -660,7 +659,7 @@ static bool next_mirror(struct cli_mirror_context *run)
         const struct config *c = run->config;
 
         for (run->group = run->group ? run->group : c->group; run->group < c->group + c->group_count;
-             run->group++, run->mirror = NULL) {
+             run->group++, run->mirror = nullptr) {
                 const struct config_group *g = run->group;
 
                 for (size_t i = run->mirror ? (size_t)(run->mirror - g->resource) + 1 : 0;
@@ -759,7 +758,7 @@ enum cli_status command_mirror(const struct command *command, const struct argum
         enum cli_status status = check_arguments(command, a, subcommand);
         if (status != CLI_OK)
                 return status;
-        auto_config struct config *c = cli_load_config_file(NULL);
+        auto_config struct config *c = cli_load_config_file(nullptr);
         if (!c)
                 return CLI_FAILED;
         return a->count > 1 ? run_on_paths(subcommand, a, c) : run_on_all_mirrors(subcommand, a, c);

@@ -22,7 +22,7 @@ struct move_progress {
 
 static void explain_delay(const char *socket, const char *group)
 {
-        json_auto_t *answer = NULL;
+        json_auto_t *answer = nullptr;
 
         if (cli_request(socket, json_pack("{s:s, s:s}", "command", "explain", "group", group),
                         CLI_QUERY_TIMEOUT_S, &answer) == CLI_OK)
@@ -58,7 +58,7 @@ static enum cli_status wait_for_move(const char *socket, struct goal *goal)
 
         goal->user = &p;
         enum goal_state state = goal_wait(goal, socket, span_s(MOVE_TIMEOUT_S));
-        goal->user = NULL;
+        goal->user = nullptr;
         if (state == GOAL_REACHED)
                 return CLI_OK;
         if (state == GOAL_NO_RESPONSE)
@@ -78,11 +78,11 @@ enum cli_status command_move(const struct command *command, const struct argumen
         bool has_to = a->count == 3 && strcmp(a->positional[1], "to") == 0;
         struct goal move = {.type = GOAL_GROUP_MOVED,
                             .group = a->positional[0],
-                            .node = a->count > 1 ? a->positional[1 + has_to] : NULL,
+                            .node = a->count > 1 ? a->positional[1 + has_to] : nullptr,
                             .patience = CLI_GOAL_PATIENCE,
                             .needs_daemon = true,
                             .on_progress = print_move_progress};
-        json_auto_t *answer = NULL;
+        json_auto_t *answer = nullptr;
 
         if (a->count == 3 && !has_to)
                 return command_usage_error(command, "unexpected argument '%s'", a->positional[2]);

@@ -53,12 +53,12 @@ static bool read_line_without_echo(const char *prompt, char *text, size_t size)
          * be missed, and the read would block. */
         sigprocmask(SIG_BLOCK, &ending, &mask);
         tcsetattr(STDIN_FILENO, TCSAFLUSH, &unseen);
-        bool there = ppoll(&typed, 1, NULL, &mask) == 1 && fgets(text, (int)size, stdin) != NULL;
+        bool there = ppoll(&typed, 1, nullptr, &mask) == 1 && fgets(text, (int)size, stdin) != nullptr;
         tcsetattr(STDIN_FILENO, TCSAFLUSH, &was);
-        sigprocmask(SIG_SETMASK, &mask, NULL);
+        sigprocmask(SIG_SETMASK, &mask, nullptr);
         cli_print_prompt(stderr, "\n");
         for (size_t i = 0; i < ARRAY_SIZE(ends); i++)
-                sigaction(ends[i], &before[i], NULL);
+                sigaction(ends[i], &before[i], nullptr);
         if (caught_signal)
                 raise(caught_signal);
         return there;
@@ -68,7 +68,7 @@ static bool read_line_without_echo(const char *prompt, char *text, size_t size)
 static size_t read_line(const char *prompt, char *text, size_t size)
 {
         bool there = isatty(STDIN_FILENO) ? read_line_without_echo(prompt, text, size)
-                                          : fgets(text, (int)size, stdin) != NULL;
+                                          : fgets(text, (int)size, stdin) != nullptr;
         size_t n = there ? strcspn(text, "\r\n") : 0;
 
         text[n] = '\0';

@@ -97,7 +97,7 @@ static void print_table_header(struct failure_simulation_report *r)
 static void print_node_loads(const struct failure_simulation_report *r, const struct prove_scenario *scenario)
 {
         for (uint8_t i = 0; i < r->settings->node_count; i++) {
-                bool failed = memchr(scenario->failed, i, scenario->failed_count) != NULL;
+                bool failed = memchr(scenario->failed, i, scenario->failed_count) != nullptr;
                 if (failed || r->settings->capacity[i] == 0)
                         continue;
                 printf("  %s %u/%u", r->settings->node_name[i], scenario->quorum ? scenario->load[i] : 0,
@@ -256,11 +256,11 @@ static void on_failure_scenario_result(void *user, const struct prove_scenario *
 
 static void simulate_and_report(struct failure_simulation_report *r, const struct config *c, bool json)
 {
-        r->cases = json ? json_array() : NULL;
+        r->cases = json ? json_array() : nullptr;
         if (!json)
                 print_table_header(r);
         prove_simulate_failures(r->settings, on_failure_scenario_result, r);
-        json_t *data = json ? json_array() : NULL;
+        json_t *data = json ? json_array() : nullptr;
         report_failover_conditions(r, c, data);
         if (!json) {
                 print_summary(r);

@@ -26,12 +26,11 @@ static json_int_t fetch_core_generation(const char *socket, json_int_t *ret_boot
         json_t *node, *nodes = json_object_get(json_object_get(answer, "view"), "nodes");
         size_t i;
 
-        json_array_foreach(nodes, i, node)
-        {
+        json_array_foreach (nodes, i, node) {
                 if (!json_get_bool(node, "self"))
                         continue;
                 core = json_get_integer(node, "core");
-                *ret_boot = (json_int_t)strtoull(json_get_string(node, "boot"), NULL, 16);
+                *ret_boot = (json_int_t)strtoull(json_get_string(node, "boot"), nullptr, 16);
         }
         return core;
 }

@@ -114,7 +114,7 @@ static json_t *request_cgroup(const char *socket, const char *name)
 {
         json_auto_t *answer = cli_send_quietly(socket, "confine", name, CGROUP_REQUEST_TIMEOUT_S);
 
-        return json_has_string(answer, "code", "busy") ? NULL : json_incref(answer);
+        return json_has_string(answer, "code", "busy") ? nullptr : json_incref(answer);
 }
 
 /* Moves the calling process into a cgroup that havend can kill. Call in the child process. Returns
@@ -125,7 +125,7 @@ static enum run_cgroup_result run_cgroup_enter(const struct run_child *c, const 
 {
         instant deadline = instant_add(instant_now(), span_s(CGROUP_REQUEST_TIMEOUT_S));
         const char *socket = PATH_FORMAT("%s/" PATH_LOCKS_SOCKET, directory);
-        json_auto_t *answer = NULL;
+        json_auto_t *answer = nullptr;
 
         if (c->cgroup[0] && file_write_value(PATH_FORMAT("%s/cgroup.procs", c->cgroup), "0") == 0)
                 return RUN_CGROUP_ENTERED;
@@ -156,7 +156,7 @@ static void run_cgroup_cleanup(struct run_child *c)
                 run_kill_orphans(c);
         /* Killed processes take a moment to leave the cgroup. */
         for (int i = 0; c->cgroup[0] && rmdir(c->cgroup) == -1 && errno == EBUSY && i < 1000; i++)
-                nanosleep(&moment, NULL);
+                nanosleep(&moment, nullptr);
         if (c->cgroup[0]) {
                 *strrchr(c->cgroup, '/') = '\0';
                 rmdir(c->cgroup); /* This fails, harmlessly, while other commands use the parent cgroup. */
@@ -263,7 +263,7 @@ static int exec_command(const void *user)
         if (!enter_cgroup_and_check_ownership(r, start->directory) || (c->user && !switch_user(c->user)))
                 return CLI_PROGRAM_NOT_RUN;
         set_parent_death_signal(start->parent);
-        sigprocmask(SIG_SETMASK, &c->mask, NULL);
+        sigprocmask(SIG_SETMASK, &c->mask, nullptr);
         execvp(c->argv[0], c->argv);
         int error = errno;
         cli_fail("cannot run %s: %s", c->argv[0], strerror(error));
@@ -417,7 +417,7 @@ static void run_wait_for_event(const struct run_context *r, instant due)
         span left = span_max(span_between(instant_now(), due), SPAN_ZERO);
         struct timespec ts = {.tv_sec = left.us / 1000000, .tv_nsec = left.us % 1000000 * 1000};
 
-        ppoll(fds, ARRAY_SIZE(fds), due.us == INSTANT_NEVER.us ? NULL : &ts, NULL);
+        ppoll(fds, ARRAY_SIZE(fds), due.us == INSTANT_NEVER.us ? nullptr : &ts, nullptr);
 }
 
 /* Updates `r->role`, which says whether this node holds the group or lock. Also consumes pending libhaven
@@ -560,7 +560,7 @@ static bool is_signal_ignored(int number)
 {
         struct sigaction action;
 
-        return sigaction(number, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
+        return sigaction(number, nullptr, &action) == 0 && action.sa_handler == SIG_IGN;
 }
 
 /* Blocks the signals that this process handles, and returns a signalfd for them. A signal that was ignored at
@@ -610,7 +610,7 @@ static enum cli_status run_parse_options(struct run_context *r, const struct com
                         command, "--conflict-exit-code: '%s' is not a number from 0 to 255", conflict);
         cli_result_set("exit_status", json_null());
         cli_result_set("code", json_string("not-run"));
-        r->child.user = user ? getpwnam(user) : NULL;
+        r->child.user = user ? getpwnam(user) : nullptr;
         if (user && !r->child.user) {
                 cli_fail("--user: user '%s' does not exist on this machine", user);
                 return CLI_PROGRAM_NOT_RUN;

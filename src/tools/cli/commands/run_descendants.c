@@ -54,7 +54,7 @@ void run_kill_orphans(const struct run_child *c)
                 list_children(c, getpid(), &orphans);
                 for (size_t i = 0; i < orphans.count; i++)
                         if (kill(orphans.pid[i], SIGKILL) == 0) {
-                                waitpid(orphans.pid[i], NULL, 0);
+                                waitpid(orphans.pid[i], nullptr, 0);
                                 killed = true;
                         }
                 free(orphans.pid);
@@ -97,7 +97,7 @@ bool run_reap_orphans(const struct run_child *c)
                 for (size_t i = 0; i < orphans.count; i++) {
                         if (orphans.pid[i] == c->pid)
                                 continue;
-                        pid_t result = waitpid(orphans.pid[i], NULL, WNOHANG);
+                        pid_t result = waitpid(orphans.pid[i], nullptr, WNOHANG);
                         reaped |= result > 0;
                         running |= result == 0;
                 }

@@ -47,7 +47,7 @@ enum cli_status command_init(const struct command *command, const struct argumen
         if (a->given[OPTION_FORCE] && a->given[OPTION_IF_MISSING])
                 return command_usage_error(command, "--if-missing cannot be combined with --force");
         /* Errors are ignored, because the configuration may be written after `haven init`. */
-        auto_config struct config *c = config_load(cli_default_config_path(), NULL, NULL);
+        auto_config struct config *c = config_load(cli_default_config_path(), nullptr, nullptr);
         if (!cli_get_local_node_name(a, c, node))
                 return CLI_FAILED;
         int error = state_init(dir, node, a->given[OPTION_FORCE], text);

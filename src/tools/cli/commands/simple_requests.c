@@ -15,7 +15,7 @@
 /* Sends a request, and prints the text of havend's response. Consumes `request`. */
 static enum cli_status send_command(const struct arguments *a, json_t *request)
 {
-        json_auto_t *answer = NULL;
+        json_auto_t *answer = nullptr;
         enum cli_status status = cli_request(a->socket, request, CLI_COMMAND_TIMEOUT_S, &answer);
 
         if (json_get_string(answer, "text")[0])
@@ -57,7 +57,7 @@ static enum cli_status send_command_maybe_wait(const struct command *command, co
                                                json_t *request, struct goal *goal)
 {
         bool waits = a->given[OPTION_WAIT_UNTIL_DONE] || a->given[OPTION_TIMEOUT];
-        json_auto_t *answer = NULL;
+        json_auto_t *answer = nullptr;
         span timeout;
         enum cli_status status = cli_parse_timeout(command, a, &timeout);
 
@@ -104,7 +104,7 @@ static json_t *add_request_member(json_t *r, const char *key, const char *value)
         if (!value || json_object_set_new(r, key, json_string(value)) == 0)
                 return r;
         json_decref(r);
-        return NULL;
+        return nullptr;
 }
 
 static bool is_duration(const char *text)
@@ -140,7 +140,7 @@ enum cli_status command_restart_resource(const struct command *command, const st
 /* Prints what `haven standby` would do. Fails if the command would be refused. */
 static enum cli_status predict_standby(const struct arguments *a)
 {
-        json_t *answer, *found = NULL;
+        json_t *answer, *found = nullptr;
         enum cli_status status = cli_request(a->socket, new_request("foresee", "node", a->positional[0]),
                                              CLI_QUERY_TIMEOUT_S, &answer);
         const json_t *cases = json_object_get(answer, "cases");
@@ -170,7 +170,7 @@ static enum cli_status predict_standby(const struct arguments *a)
 
 enum cli_status command_node_action(const struct command *command, const struct arguments *a)
 {
-        const char *duration = NULL;
+        const char *duration = nullptr;
 
         if (a->count > 1) {
                 bool has_for = strcmp(a->positional[1], "for") == 0;
@@ -203,7 +203,7 @@ static const char *join_remaining_args(const struct arguments *a, int from, char
 
         for (int i = from; i < a->count; i++)
                 used += text_format(text + used, size - used, "%s%s", i > from ? " " : "", a->positional[i]);
-        return a->count > from ? text : NULL;
+        return a->count > from ? text : nullptr;
 }
 
 /* Returns the number of arguments of `haven maintenance` that come before "on" or "off", given the first
@@ -244,9 +244,9 @@ enum cli_status command_maintenance(const struct command *command, const struct 
                         "haven: this applies to the whole cluster, and the words after 'on' are a comment; to name a %s, put it before 'on'\n",
                         a->positional[text + timed]);
         json_t *r = json_pack("{s:s, s:b}", "command", command->name, "on", on);
-        r = add_request_member(r, node ? "node" : "group", at ? a->positional[1] : NULL);
-        r = add_request_member(r, "resource", at == 3 ? a->positional[2] : NULL);
-        r = add_request_member(r, "for", timed ? a->positional[text++] : NULL);
+        r = add_request_member(r, node ? "node" : "group", at ? a->positional[1] : nullptr);
+        r = add_request_member(r, "resource", at == 3 ? a->positional[2] : nullptr);
+        r = add_request_member(r, "for", timed ? a->positional[text++] : nullptr);
         r = add_request_member(r, "text", join_remaining_args(a, text, words, sizeof(words)));
         r = add_request_member(r, "who", cli_user_name());
         return send_command(a, r);
@@ -266,7 +266,7 @@ enum cli_status command_confirm(const struct command *command, const struct argu
 {
         if (cli_apply_is_unconfirmed(a))
                 return cli_confirm_apply(a);
-        return send_command(a, new_request(command->name, "for", NULL));
+        return send_command(a, new_request(command->name, "for", nullptr));
 }
 
 enum cli_status command_explain(const struct command *command, const struct arguments *a)

@@ -40,8 +40,7 @@ static void print_witness_status(const json_t *witness)
 
         print_field(witness, "self", "witness on ");
         printf(", port %d\n", (int)json_get_integer(witness, "port"));
-        json_array_foreach(clusters, i, c)
-        {
+        json_array_foreach (clusters, i, c) {
                 json_int_t silent = json_get_integer(c, "silent_us");
                 print_field(c, "name", "  ");
                 print_field(c, "state", ": ");
@@ -56,8 +55,7 @@ static void print_witness_status(const json_t *witness)
                 putchar('\n');
         }
         refused = json_object_get(witness, "refused");
-        json_array_foreach(refused, i, c)
-        {
+        json_array_foreach (refused, i, c) {
                 print_field(c, "reason", "  rejected: ");
                 printf(", %lld packets", (long long)json_get_integer(c, "count"));
                 print_field(c, "last_from", ", last from ");
@@ -67,7 +65,7 @@ static void print_witness_status(const json_t *witness)
 
 static enum cli_status fetch_and_print_status(const struct arguments *a, print_fn *print)
 {
-        json_auto_t *answer = NULL;
+        json_auto_t *answer = nullptr;
         char release[VERSION_MESSAGE_SIZE];
         enum cli_status status = cli_query(a->socket, "status", &answer);
 
@@ -119,7 +117,7 @@ static const char *parse_health_response(const json_t *answer, struct view *v)
         if (!v->health[0])
                 return "the running havend is too old to list problems; run 'haven restart' to switch to the "
                        "installed version";
-        return NULL;
+        return nullptr;
 }
 
 /* Fetches the status from havend into `v`. While the health is unknown, because some checks have no result
@@ -129,7 +127,7 @@ static const char *fetch_health(const char *socket, span timeout, struct view *v
         instant deadline = instant_add(instant_now(), timeout);
 
         for (int timeout_s = CLI_QUERY_TIMEOUT_S;;) {
-                json_auto_t *answer = NULL;
+                json_auto_t *answer = nullptr;
                 enum cli_status status =
                         cli_request(socket, json_pack("{s:s}", "command", "status"), timeout_s, &answer);
                 if (status != CLI_OK)
@@ -159,7 +157,7 @@ static void print_health_json(const struct view *v, const char *error)
  * data, so each bar is replaced by a broken bar. */
 static void print_nagios_output(const struct view *v)
 {
-        auto_free char *text = NULL;
+        auto_free char *text = nullptr;
         size_t size;
         FILE *to = memory_stream_open(&text, &size);
 

@@ -15,7 +15,7 @@ static void verify_copies(struct cli_db_context *run)
                         run, "",
                         "the group is %s, but a comparison requires a running primary; see 'haven explain %s'",
                         g.state, run->group);
-        else if (cli_db_run_operation(run, g.node, "verify", NULL))
+        else if (cli_db_run_operation(run, g.node, "verify", nullptr))
                 cli_db_report_done(run, "", "both copies are equal");
 }
 
@@ -38,7 +38,7 @@ enum cli_status command_volume(const struct command *command, const struct argum
                 return CLI_USAGE;
         if (!rebuilds)
                 verify_copies(&run);
-        else if (cli_db_run_operation(&run, a->positional[2], "rebuild", NULL))
+        else if (cli_db_run_operation(&run, a->positional[2], "rebuild", nullptr))
                 cli_db_report_done(&run, a->positional[2], "the copy was rebuilt, and is synchronous");
         return run.status;
 }

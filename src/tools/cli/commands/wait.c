@@ -42,10 +42,10 @@ enum goal_state cli_check_goal(struct goal *goal, const char *socket)
 
 enum cli_status cli_record_group_before_move(const char *socket, struct goal *goal)
 {
-        json_auto_t *answer = NULL;
+        json_auto_t *answer = nullptr;
         enum cli_status status = cli_query(socket, "status", &answer);
-        auto_free struct view *v = status == CLI_OK ? cli_decode_status(answer) : NULL;
-        const struct view_group *g = v ? view_find_group(v, goal->group) : NULL;
+        auto_free struct view *v = status == CLI_OK ? cli_decode_status(answer) : nullptr;
+        const struct view_group *g = v ? view_find_group(v, goal->group) : nullptr;
 
         if (g) {
                 goal_record_former_node(goal, g);
@@ -115,12 +115,9 @@ static const struct {
         const char *object, *state;
         enum goal_type kind;
 } wait_conditions[] = {
-        {"quorum", NULL, GOAL_QUORUM},
-        {"healthy", NULL, GOAL_HEALTHY},
-        {"group", "started", GOAL_GROUP_STARTED},
-        {"group", "stopped", GOAL_GROUP_STOPPED},
-        {"node", "online", GOAL_NODE_ONLINE},
-        {"node", "standby", GOAL_NODE_STANDBY},
+        {"quorum", nullptr, GOAL_QUORUM},         {"healthy", nullptr, GOAL_HEALTHY},
+        {"group", "started", GOAL_GROUP_STARTED}, {"group", "stopped", GOAL_GROUP_STOPPED},
+        {"node", "online", GOAL_NODE_ONLINE},     {"node", "standby", GOAL_NODE_STANDBY},
         {"node", "offline", GOAL_NODE_OFFLINE},
 };
 

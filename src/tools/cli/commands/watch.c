@@ -67,8 +67,8 @@ static int poll_unless_quitting(struct pollfd *fds, nfds_t n, int ms)
         sigaddset(&ending, SIGTERM);
         sigaddset(&ending, SIGHUP);
         sigprocmask(SIG_BLOCK, &ending, &before);
-        int ready = quit_requested ? -1 : ppoll(fds, n, ms == -1 ? NULL : &timeout, &before);
-        sigprocmask(SIG_SETMASK, &before, NULL);
+        int ready = quit_requested ? -1 : ppoll(fds, n, ms == -1 ? nullptr : &timeout, &before);
+        sigprocmask(SIG_SETMASK, &before, nullptr);
         return ready;
 }
 
@@ -84,9 +84,9 @@ static void write_terminal(const char *text, size_t n)
 static void redraw_screen(const struct watch_session *w, const char *note)
 {
         struct winsize size = {0};
-        char *text = NULL, *frame = NULL;
+        char *text = nullptr, *frame = nullptr;
         size_t n = 0, frame_size = 0;
-        time_t wall = time(NULL);
+        time_t wall = time(nullptr);
         struct tm tm;
         char clock[16];
 
@@ -122,13 +122,13 @@ static void redraw_screen(const struct watch_session *w, const char *note)
 /* Prints each line of `text` with the current time in front. Frees `text`. */
 static void print_timestamped_lines(char *text)
 {
-        time_t wall = time(NULL);
+        time_t wall = time(nullptr);
         struct tm tm;
         char clock[16];
 
         localtime_r(&wall, &tm);
         strftime(clock, sizeof(clock), "%H:%M:%S", &tm);
-        for (char *rest, *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest))
+        for (char *rest, *line = strtok_r(text, "\n", &rest); line; line = strtok_r(nullptr, "\n", &rest))
                 printf("%s  %s\n", clock, line);
         free(text);
 }
@@ -136,7 +136,7 @@ static void print_timestamped_lines(char *text)
 /* Prints the differences from the status that was printed last. */
 static void print_changes(struct watch_session *w)
 {
-        char *text = NULL;
+        char *text = nullptr;
         size_t n = 0;
 
         FILE *to = memory_stream_open(&text, &n);
@@ -169,7 +169,7 @@ static void send_lvs_request(struct watch_session *w)
  * is redrawn. Consumes `lvs`. */
 static void handle_lvs_response(struct watch_session *w, json_t *lvs)
 {
-        char *text = NULL;
+        char *text = nullptr;
         size_t n = 0;
 
         if (!w->full_screen) {
@@ -328,10 +328,10 @@ enum cli_status command_watch(const struct command *command, const struct argume
         w.current = calloc(1, sizeof(*w.current));
         w.previous = calloc(1, sizeof(*w.previous));
         assert(w.current && w.previous);
-        sigaction(SIGINT, &action, NULL);
-        sigaction(SIGTERM, &action, NULL);
-        sigaction(SIGHUP, &action, NULL);
-        sigaction(SIGWINCH, &action, NULL);
+        sigaction(SIGINT, &action, nullptr);
+        sigaction(SIGTERM, &action, nullptr);
+        sigaction(SIGHUP, &action, nullptr);
+        sigaction(SIGWINCH, &action, nullptr);
         status = w.full_screen ? watch_full_screen(&w) : watch_loop(&w);
         connection_close(&w.connection);
         close_lvs_connection(&w);

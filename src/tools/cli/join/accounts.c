@@ -24,9 +24,9 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#define FIRST_SYSTEM_ID      100
-#define FIRST_LOGIN_ID       1000
-#define FIRST_DYNAMIC_ID     61184 /* From here on, the IDs are those of systemd's DynamicUser= and of nobody. */
+#define FIRST_SYSTEM_ID  100
+#define FIRST_LOGIN_ID   1000
+#define FIRST_DYNAMIC_ID 61184 /* From here on, the IDs are those of systemd's DynamicUser= and of nobody. */
 #define GROUPS_OF_USER_MAX   256
 #define ACCOUNT_NAME_SIZE    256
 #define CAPABILITY_ATTRIBUTE "security.capability"
@@ -47,16 +47,16 @@ static const struct {
 /* Returns -1 if there is no such account. */
 static json_int_t find_id(enum kind kind, const char *name)
 {
-        const struct passwd *user = kind == USER ? getpwnam(name) : NULL;
-        const struct group *group = kind == GROUP ? getgrnam(name) : NULL;
+        const struct passwd *user = kind == USER ? getpwnam(name) : nullptr;
+        const struct group *group = kind == GROUP ? getgrnam(name) : nullptr;
 
         return user ? (json_int_t)user->pw_uid : group ? (json_int_t)group->gr_gid : -1;
 }
 
 static bool find_name(enum kind kind, json_int_t id, char name[static ACCOUNT_NAME_SIZE])
 {
-        const struct passwd *user = kind == USER ? getpwuid((uid_t)id) : NULL;
-        const struct group *group = kind == GROUP ? getgrgid((gid_t)id) : NULL;
+        const struct passwd *user = kind == USER ? getpwuid((uid_t)id) : nullptr;
+        const struct group *group = kind == GROUP ? getgrgid((gid_t)id) : nullptr;
 
         text_copy(name, ACCOUNT_NAME_SIZE, user ? user->pw_name : group ? group->gr_name : "");
         return name[0];
@@ -70,10 +70,10 @@ static json_t *add_account(json_t *accounts, enum kind kind, const char *name, b
         json_t *all = json_object_get(accounts, kinds[kind].member), *known = json_object_get(all, name);
 
         if (known && (!is_fixed || json_get_bool(known, "is_fixed")))
-                return NULL;
+                return nullptr;
         json_int_t id = find_id(kind, name);
         if (id <= 0 || (id >= FIRST_DYNAMIC_ID && id <= UINT16_MAX))
-                return NULL;
+                return nullptr;
         json_object_set_new(all, name, json_pack("{s:I, s:b}", "id", id, "is_fixed", is_fixed));
         return json_object_get(all, name);
 }
@@ -86,7 +86,7 @@ void join_add_group(json_t *accounts, const char *name, bool is_fixed)
 void join_add_user(json_t *accounts, const char *name, bool is_fixed)
 {
         json_t *entry = add_account(accounts, USER, name, is_fixed);
-        const struct passwd *user = entry ? getpwnam(name) : NULL;
+        const struct passwd *user = entry ? getpwnam(name) : nullptr;
         char group[ACCOUNT_NAME_SIZE];
         gid_t ids[GROUPS_OF_USER_MAX];
         int count = GROUPS_OF_USER_MAX;
@@ -132,7 +132,7 @@ static bool change_owner(const FTSENT *e, enum kind kind, json_int_t to)
 
 static bool change_owners_below(char *top, enum kind kind, json_int_t from, json_int_t to)
 {
-        FTS *tree = fts_open((char *[]){top, NULL}, FTS_PHYSICAL | FTS_XDEV, NULL);
+        FTS *tree = fts_open((char *[]){top, nullptr}, FTS_PHYSICAL | FTS_XDEV, nullptr);
         bool good = tree;
 
         for (FTSENT *e; good && (e = fts_read(tree));) {
@@ -173,7 +173,7 @@ static bool change_owners(enum kind kind, json_int_t from, json_int_t to)
 /* usermod would change the owners in the home directory itself, and clear what change_owner() keeps. */
 static bool change_id(enum kind kind, const char *name, json_int_t from, json_int_t to)
 {
-        const struct passwd *user = kind == USER ? getpwnam(name) : NULL;
+        const struct passwd *user = kind == USER ? getpwnam(name) : nullptr;
         char home[PATH_MAX];
 
         if (user && realpath(user->pw_dir, home) && !change_owners_below(home, kind, from, to))

@@ -47,9 +47,9 @@ uint8_t *join_bundle_encode(const struct join_bundle *bundle, size_t *ret_n)
 
         for (size_t i = 0; i < bundle->file_count; i++)
                 capacity += FILE_HEADER_SIZE_MAX + bundle->file[i].size;
-        uint8_t *bytes = capacity <= JOIN_MESSAGE_SIZE_MAX ? malloc(capacity) : NULL;
+        uint8_t *bytes = capacity <= JOIN_MESSAGE_SIZE_MAX ? malloc(capacity) : nullptr;
         if (!bytes)
-                return NULL;
+                return nullptr;
         writer_init(&w, bytes, capacity);
         writer_put_u8(&w, bundle->witness_port         ? BUNDLE_VERSION_WITNESS
                           : bundle->has_former_version ? BUNDLE_VERSION_FORMER

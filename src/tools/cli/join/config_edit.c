@@ -22,7 +22,7 @@ static char *find_line_start(const struct edit_buffer *e, int line)
 
         for (; line > 1 && at; line--) {
                 at = strchr(at, '\n');
-                at = at ? at + 1 : NULL;
+                at = at ? at + 1 : nullptr;
         }
         return at;
 }
@@ -45,7 +45,7 @@ static char *find_word(char *from, const char *word)
         for (char *at = from; (at = strstr(at, word)) && at < from + line; at += n)
                 if ((at == from || strchr(parts, at[-1])) && strchr(parts, at[n]))
                         return at;
-        return NULL;
+        return nullptr;
 }
 
 /* Appends `name` to a list setting. A single value is turned into a list in braces. */
@@ -58,9 +58,9 @@ static void append_to_list_setting(struct edit_buffer *e, const struct config_en
          * word might also occur earlier on the line. */
         if (from && last->line == list->place.line) {
                 from = find_word(from, list->keyword);
-                from = from ? from + strlen(list->keyword) : NULL;
+                from = from ? from + strlen(list->keyword) : nullptr;
         }
-        char *word = from ? find_word(from, last->text) : NULL;
+        char *word = from ? find_word(from, last->text) : nullptr;
         if (!word)
                 /* The value was not found, because the list is written in an unusual way. Leave the list
                  * alone; the configuration is valid without the new node in it. */
@@ -88,7 +88,7 @@ static void add_node_to_groups(struct edit_buffer *e, const struct config *c, co
                         group->is_section && strcmp(group->keyword, "group") == 0 && group->place.file == 0
                                 ? config_find_group(c, group->title ? group->title : "")
                                 : -1;
-                const struct config_entry *nodes = known < 0 ? NULL : config_entry_find(group, "nodes");
+                const struct config_entry *nodes = known < 0 ? nullptr : config_entry_find(group, "nodes");
                 if (nodes && nodes->value_count > 0 && c->group[known].node_count == c->node_count)
                         append_to_list_setting(e, nodes, name);
         }
@@ -98,8 +98,8 @@ static void add_node_to_groups(struct edit_buffer *e, const struct config *c, co
  * line, the text goes directly below that line. Otherwise it goes at the end of the file. */
 static void insert_node_section(struct edit_buffer *e, const struct config_tree *t, const char *what)
 {
-        const struct config_entry *last = NULL;
-        char *line = NULL, *end = NULL;
+        const struct config_entry *last = nullptr;
+        char *line = nullptr, *end = nullptr;
 
         for (size_t i = 0; i < t->root->child_count; i++)
                 if (strcmp(t->root->child[i]->keyword, "node") == 0 && t->root->child[i]->place.file == 0)
@@ -128,7 +128,7 @@ char *join_add_node_to_config(const struct config *c, const char *text, const ch
                               char *const *address, size_t count)
 {
         struct edit_buffer e = {config_xstrdup(text)};
-        char *what = NULL;
+        char *what = nullptr;
         struct config_tree t;
         size_t size;
         FILE *to = memory_stream_open(&what, &size);

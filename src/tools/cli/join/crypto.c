@@ -46,7 +46,7 @@ static bool verify_handshake_hash(const uint8_t key[static KEY_LEN], char use, c
 {
         uint8_t wanted[HASH_LEN];
 
-        hash_handshake(key, use, hello, answer, NULL, wanted, HASH_LEN);
+        hash_handshake(key, use, hello, answer, nullptr, wanted, HASH_LEN);
         return sodium_memcmp(wanted, given, HASH_LEN) == 0;
 }
 
@@ -75,7 +75,7 @@ void join_handshake_start(const char *word, struct join_handshake *ret_handshake
         randombytes_buf(ret_handshake->secret, KEY_LEN);
         memcpy(ret_handshake->hello, magic, MAGIC_LEN);
         crypto_scalarmult_base(ret_handshake->hello + MAGIC_LEN, ret_handshake->secret);
-        hash_handshake(ret_handshake->token_key, 'H', ret_handshake->hello, NULL, NULL,
+        hash_handshake(ret_handshake->token_key, 'H', ret_handshake->hello, nullptr, nullptr,
                        ret_handshake->hello + MAGIC_LEN + KEY_LEN, HASH_LEN);
 }
 
@@ -86,11 +86,11 @@ bool join_handshake_respond(const char *word, const uint8_t hello[static JOIN_HE
 
         derive_token_key(word, key);
         bool good = memcmp(hello, magic, MAGIC_LEN) == 0 &&
-                    verify_handshake_hash(key, 'H', hello, NULL, hello + MAGIC_LEN + KEY_LEN);
+                    verify_handshake_hash(key, 'H', hello, nullptr, hello + MAGIC_LEN + KEY_LEN);
         if (good) {
                 randombytes_buf(secret, KEY_LEN);
                 crypto_scalarmult_base(answer, secret);
-                hash_handshake(key, 'A', hello, answer, NULL, answer + KEY_LEN, HASH_LEN);
+                hash_handshake(key, 'A', hello, answer, nullptr, answer + KEY_LEN, HASH_LEN);
                 good = derive_session_keys(key, secret, false, hello, answer, ret_keys);
         }
         sodium_memzero(key, sizeof(key));
@@ -125,7 +125,8 @@ void join_encrypt(struct join_keys *k, const uint8_t *bytes, size_t n, uint8_t *
         uint8_t nonce[crypto_aead_xchacha20poly1305_ietf_NPUBBYTES];
 
         next_nonce(&k->sent, nonce);
-        crypto_aead_xchacha20poly1305_ietf_encrypt(to, NULL, bytes, n, NULL, 0, NULL, nonce, k->send);
+        crypto_aead_xchacha20poly1305_ietf_encrypt(to, nullptr, bytes, n, nullptr, 0, nullptr, nonce,
+                                                   k->send);
 }
 
 bool join_decrypt(struct join_keys *k, uint8_t *bytes, size_t n)
@@ -134,6 +135,6 @@ bool join_decrypt(struct join_keys *k, uint8_t *bytes, size_t n)
 
         next_nonce(&k->received, nonce);
         return n >= JOIN_AUTH_TAG_SIZE &&
-               crypto_aead_xchacha20poly1305_ietf_decrypt(bytes, NULL, NULL, bytes, n, NULL, 0, nonce,
-                                                          k->receive) == 0;
+               crypto_aead_xchacha20poly1305_ietf_decrypt(bytes, nullptr, nullptr, bytes, n, nullptr, 0,
+                                                          nonce, k->receive) == 0;
 }

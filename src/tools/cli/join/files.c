@@ -67,11 +67,11 @@ json_t *join_read_root(const char *root, const json_t *replicated)
 
 json_t *join_digest_tree(const json_t *tree)
 {
-        auto_free char *text = tree ? json_dumps(tree, JSON_COMPACT) : NULL;
+        auto_free char *text = tree ? json_dumps(tree, JSON_COMPACT) : nullptr;
         crypto_generichash_state state;
 
         if (!text)
-                return NULL;
+                return nullptr;
         file_tree_begin_digest(&state);
         crypto_generichash_update(&state, (const uint8_t *)text, strlen(text));
         return file_tree_end_digest(&state);
@@ -84,7 +84,7 @@ json_t *join_describe_directory(const char *path)
                 path, &(struct file_tree_options){.is_lenient = true, .is_shallow = true}, ignored);
         json_t *entry = json_object_get(tree, path);
 
-        return is_directory(entry) ? json_incref(entry) : NULL;
+        return is_directory(entry) ? json_incref(entry) : nullptr;
 }
 
 /* --- The inviting node --- */
@@ -110,13 +110,13 @@ static bool send_tree(int fd, const json_t *needs, const char *root, json_t **re
         options.has_times = true;
         json_decref(*ret_tree);
         *ret_tree = file_tree_read(root, &options, why);
-        auto_free char *text = *ret_tree ? json_dumps(*ret_tree, JSON_COMPACT) : NULL;
+        auto_free char *text = *ret_tree ? json_dumps(*ret_tree, JSON_COMPACT) : nullptr;
         return text && send_bytes(text, strlen(text), &fd);
 }
 
 void join_send_files(int fd, const json_t *needs, const char *request, json_t **sent)
 {
-        json_auto_t *asked = json_loads(request, 0, NULL);
+        json_auto_t *asked = json_loads(request, 0, nullptr);
         const json_t *wanted = json_object_get(asked, "wanted");
         char why[FILE_TRANSFER_ERROR_SIZE] = "cannot send the files";
         bool good = wanted ? file_transfer_send(*sent, wanted, send_bytes, &fd, why)
@@ -161,7 +161,7 @@ static bool fetch(struct receiver *r, const json_t *request, FILE *to)
 static json_t *fetch_tree(struct receiver *r, const char *root)
 {
         json_auto_t *request = json_pack("{s:s}", "root", root);
-        auto_free char *text = NULL;
+        auto_free char *text = nullptr;
         size_t size = 0;
         FILE *to = open_memstream(&text, &size);
 
@@ -171,17 +171,17 @@ static json_t *fetch_tree(struct receiver *r, const char *root)
         if (fclose(to) != 0)
                 abort();
         if (!good)
-                return NULL;
-        json_auto_t *tree = json_loadb(text, size, 0, NULL);
+                return nullptr;
+        json_auto_t *tree = json_loadb(text, size, 0, nullptr);
         good = file_tree_is_valid(tree, root);
         SET_FOREACH (tree, path)
-                good &= !is_left_out(path, NULL, r->replicated);
+                good &= !is_left_out(path, nullptr, r->replicated);
         if (good)
                 return json_incref(tree);
         text_copy(
                 r->why, sizeof(r->why),
                 "the inviting node has sent a file that was not requested; install the same version of haven on both");
-        return NULL;
+        return nullptr;
 }
 
 static bool fetch_contents(struct receiver *r, const json_t *wanted)
@@ -190,7 +190,7 @@ static bool fetch_contents(struct receiver *r, const json_t *wanted)
                 json_auto_t *request = json_pack("{s:[]}", "wanted");
                 for (size_t end = MIN(i + WANTED_PER_REQUEST, json_array_size(wanted)); i < end; i++)
                         json_array_append(json_object_get(request, "wanted"), json_array_get(wanted, i));
-                if (!fetch(r, request, NULL))
+                if (!fetch(r, request, nullptr))
                         return false;
         }
         return true;
@@ -263,7 +263,7 @@ static void create_backup_directory(void)
 static bool install_tree(struct receiver *r, const char *root, json_t *old, json_t *tree)
 {
         const char *backups =
-                path_is_within(root, "/etc") && json_object_size(old) > 0 ? JOIN_BACKUP_DIRECTORY : NULL;
+                path_is_within(root, "/etc") && json_object_size(old) > 0 ? JOIN_BACKUP_DIRECTORY : nullptr;
         char saved[PATH_MAX + 1], ignored[FILE_TRANSFER_ERROR_SIZE];
 
         if (backups)
@@ -284,7 +284,7 @@ static bool install_tree(struct receiver *r, const char *root, json_t *old, json
 static bool install_root(struct receiver *r, const char *root)
 {
         json_auto_t *old = file_tree_read(root, r->transfer.options, r->why);
-        json_auto_t *sent = old ? fetch_tree(r, root) : NULL;
+        json_auto_t *sent = old ? fetch_tree(r, root) : nullptr;
 
         if (!sent)
                 return false;

@@ -114,7 +114,7 @@ static int connect_with_timeout(const struct addrinfo *a, int *ret_fd)
         if (fd == -1)
                 return -errno;
         ip_from_sockaddr(a->ai_addr, &to);
-        if (vrf_bind(fd, vrf_for_destination(&to, NULL)) == -1 ||
+        if (vrf_bind(fd, vrf_for_destination(&to, nullptr)) == -1 ||
             connect(fd, a->ai_addr, a->ai_addrlen) == -1)
                 error = errno;
         if (error == EINPROGRESS) {

@@ -46,7 +46,7 @@ static struct join_undo_entry *next_undo_entry(struct join_undo_log *undo, const
         assert(undo->count < JOIN_UNDO_ENTRIES_MAX);
         struct join_undo_entry *here = &undo->entry[undo->count];
         *here = (struct join_undo_entry){0};
-        return text_copy(here->path, sizeof(here->path), path) ? here : NULL;
+        return text_copy(here->path, sizeof(here->path), path) ? here : nullptr;
 }
 
 static void undo_file_change(const struct join_undo_entry *entry)

@@ -22,7 +22,7 @@ struct join_undo_log {
 /* Installs a file, and records the change in `undo`. Returns 0 or a negative errno; on failure, the file is
  * unchanged. */
 [[nodiscard]] int join_install_file(struct join_undo_log *undo, const char *path, const void *bytes, size_t n,
-                      unsigned mode);
+                                    unsigned mode);
 /* Moves the file at `path` away to its backup name, and installs nothing in its place. A missing file is not
  * an error. Returns 0 or a negative errno. */
 [[nodiscard]] int join_move_to_backup(struct join_undo_log *undo, const char *path);

@@ -95,7 +95,7 @@ static enum cli_status add_node_to_config(struct invitation *invite, const char 
         if (!invite->old_text)
                 return cli_fail("%s: %s", invite->path, why);
         invite->text = join_add_node_to_config(invite->config, invite->old_text, name, address, count);
-        struct config *with = config_parse(invite->text, invite->path, config_error_to_stderr, NULL);
+        struct config *with = config_parse(invite->text, invite->path, config_error_to_stderr, nullptr);
         if (!with)
                 return cli_fail(
                         "adding node %s would cause the errors above; nothing was changed; correct those errors and repeat the command",
@@ -272,7 +272,7 @@ static uint8_t *read_whole_file(const char *path, size_t *ret_n, uint16_t *ret_m
         ssize_t n = stat(path, &st) == 0 ? file_read_all(path, JOIN_MESSAGE_SIZE_MAX, &bytes) : -1;
 
         if (n < 0)
-                return NULL;
+                return nullptr;
         *ret_n = (size_t)n;
         *ret_mode = (uint16_t)(st.st_mode & (is_in_public_directory(path) ? 0644 : 0600));
         return (uint8_t *)bytes;
@@ -302,7 +302,7 @@ static bool add_config_files(const struct invitation *invite, struct join_bundle
                 f->bytes = read_whole_file(t.file[i], &f->size, &f->mode);
                 if (i > 0)
                         make_relative_name(invite->path, t.file[i], f->path);
-                good = f->bytes != NULL;
+                good = f->bytes != nullptr;
                 bundle->file_count += good;
         }
         if (good && invite->text) {
@@ -321,7 +321,7 @@ static uint8_t *invite_build_bundle(const struct invitation *invite, int node, s
         const struct config *c = invite->config;
         struct join_bundle bundle = {.cluster_started = invite_is_cluster_started(invite)};
         auto_free char *needs = json_dumps(invite->needs, JSON_COMPACT);
-        uint8_t *bytes = NULL;
+        uint8_t *bytes = nullptr;
 
         bundle.needs = (const uint8_t *)needs;
         bundle.needs_size = needs ? strlen(needs) : 0;
@@ -362,7 +362,7 @@ static int answer_join_request(struct invitation *invite, int fd, char *asks)
                          invite->guest);
                 node = -1;
         }
-        uint8_t *bytes = node < 0 ? NULL : invite_build_bundle(invite, node, &n);
+        uint8_t *bytes = node < 0 ? nullptr : invite_build_bundle(invite, node, &n);
         if (node >= 0 && !bytes)
                 snprintf(why, sizeof(why),
                          "%s can no longer read its configuration; run 'haven check' on that node",
@@ -406,7 +406,7 @@ static bool write_updated_config(const struct invitation *invite)
 static bool activate_new_config(const struct invitation *invite, bool *ret_everywhere)
 {
         const char *socket = invite->socket;
-        json_auto_t *status = cli_request_quietly(socket, "status"), *reloaded = NULL;
+        json_auto_t *status = cli_request_quietly(socket, "status"), *reloaded = nullptr;
 
         if (!status)
                 return false;
@@ -468,7 +468,7 @@ static enum cli_status wait_for_joining_node(struct invitation *invite, int fd)
 {
         enum cli_status status = CLI_FAILED;
         char duration[DURATION_TEXT_SIZE];
-        json_auto_t *sent_tree = NULL;
+        json_auto_t *sent_tree = nullptr;
         struct join_message m;
         int node = -1;
 
@@ -596,7 +596,7 @@ static void print_join_command(const struct invitation *invite, const char *word
 static enum cli_status serve_attempt(struct invitation *invite, const char *word)
 {
         char duration[24];
-        char *argv[] = {"haven-join", "listen", duration, NULL};
+        char *argv[] = {"haven-join", "listen", duration, nullptr};
         pid_t pid;
 
         invite->was_interrupted = false;
@@ -622,7 +622,7 @@ static bool collect_needs(struct invitation *invite)
         json_decref(invite->needs);
         invite->needs = invite->for_witness                      ? join_collect_witness_needs(planned)
                         : systemd_is_running() && geteuid() == 0 ? join_collect_needs(planned)
-                                                                 : NULL;
+                                                                 : nullptr;
         if (invite->offer && invite->offer->starts_havend)
                 json_object_set_new(invite->needs, "is_setup", json_true());
         return invite->needs || !invite->offer;
@@ -681,7 +681,7 @@ enum cli_status join_invite(const struct arguments *a, const struct join_offer *
 {
         struct invitation invite = {.socket = a->socket,
                                     .path = cli_default_config_path(),
-                                    .config = cli_load_config_file(NULL),
+                                    .config = cli_load_config_file(nullptr),
                                     .invited_node = -1,
                                     .for_witness = !offer->node,
                                     .offer = offer,
@@ -690,7 +690,7 @@ enum cli_status join_invite(const struct arguments *a, const struct join_offer *
         char self[NAME_SIZE];
 
         if (invite.config && sodium_init() != -1 && cli_get_local_node_name(a, invite.config, self) &&
-            (!offer->node || select_named_node(&invite, offer->node, NULL, 0) == CLI_OK) &&
+            (!offer->node || select_named_node(&invite, offer->node, nullptr, 0) == CLI_OK) &&
             ensure_cluster_key(&invite) == CLI_OK) {
                 invite.self = config_find_node(invite.config, self);
                 status = cli_result_mark_changed_if_ok(run_invitation(&invite));
@@ -713,7 +713,7 @@ enum cli_status command_invite(const struct command *command, const struct argum
                        invite.lifetime.us > INVITE_LIFETIME_MAX.us))
                 return command_usage_error(
                         command, "--within: '%s' is not a duration between 1s and 1h, such as 30m", within);
-        invite.config = cli_load_config_file(NULL);
+        invite.config = cli_load_config_file(nullptr);
         if (!invite.config || sodium_init() == -1)
                 return CLI_FAILED;
         if (cli_get_local_node_name(a, invite.config, self) &&

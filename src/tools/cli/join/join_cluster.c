@@ -51,7 +51,7 @@ int join_start_helper(char *const *argv, int listening, pid_t *ret_pid)
 void join_stop_helper(int fd, pid_t pid)
 {
         close(fd);
-        waitpid(pid, NULL, 0);
+        waitpid(pid, nullptr, 0);
 }
 
 bool join_has_persistent_state(void)
@@ -176,7 +176,7 @@ static bool install_config_files(struct install_context *install)
                 if (!install_bundle_file(install, path, f, 0400 | (f->mode & 0644)))
                         return false;
         }
-        install->config = config_load(first, config_error_to_stderr, NULL);
+        install->config = config_load(first, config_error_to_stderr, nullptr);
         if (!install->config)
                 return set_install_error(
                         install,
@@ -288,7 +288,7 @@ static bool install_witness_files(struct install_context *install)
         static struct witness_config present;
         const struct join_bundle *b = install->bundle;
         char path[PATH_SIZE], key[PATH_SIZE], name[NAME_SIZE + 8], port[32] = "";
-        auto_free char *old = NULL, *text = NULL;
+        auto_free char *old = nullptr, *text = nullptr;
 
         if (!provide_role(install, "haven-witness", "haven-witness"))
                 return false;
@@ -298,7 +298,7 @@ static bool install_witness_files(struct install_context *install)
             resolve_local_path(path, name, key) < 0)
                 return set_install_error(install, "the name of the cluster cannot be used as a file name");
         bool exists = file_read_all(path, JOIN_MESSAGE_SIZE_MAX, &old) != -ENOENT, listed = false;
-        if (exists && (!old || witness_config_load(path, &present, config_error_to_stderr, NULL) != 0))
+        if (exists && (!old || witness_config_load(path, &present, config_error_to_stderr, nullptr) != 0))
                 return set_install_error(install, "%s is invalid; correct or remove that file", path);
         if (exists && present.port != b->witness_port)
                 return set_install_error(
@@ -323,7 +323,7 @@ static bool install_witness_files(struct install_context *install)
                (listed || install_bundle_file(
                                   install, path,
                                   &(struct join_file){.bytes = (uint8_t *)text, .size = (size_t)n}, 0644)) &&
-               (witness_config_load(path, &present, config_error_to_stderr, NULL) == 0 ||
+               (witness_config_load(path, &present, config_error_to_stderr, nullptr) == 0 ||
                 set_install_error(install, "the cluster cannot be added to %s (see the errors above)", path));
 }
 
@@ -377,7 +377,7 @@ static bool provide_needs(struct install_context *install)
 /* An earlier join has started havend, and `haven setup` was interrupted before this node could run a group. */
 static bool is_repeated_setup(const struct install_context *install)
 {
-        auto_config struct config *c = config_load(cli_default_config_path(), NULL, NULL);
+        auto_config struct config *c = config_load(cli_default_config_path(), nullptr, nullptr);
         const json_t *view = json_object_get(install->status, "view"),
                      *groups = json_object_get(view, "groups");
 
@@ -441,8 +441,8 @@ static enum cli_status install_bundle(const struct join_message *m, int fd, cons
                 return cli_fail(
                         "the inviting node has an older version of haven than this machine; nothing was changed; install the same version on both");
         json_auto_t *needs = bundle.needs_size
-                                     ? json_loadb((const char *)bundle.needs, bundle.needs_size, 0, NULL)
-                                     : NULL,
+                                     ? json_loadb((const char *)bundle.needs, bundle.needs_size, 0, nullptr)
+                                     : nullptr,
                     *status = cli_request_quietly(a->socket, "status");
         struct install_context install = {.bundle = &bundle,
                                           .needs = needs,
@@ -472,7 +472,7 @@ static enum cli_status install_bundle(const struct join_message *m, int fd, cons
 static enum cli_status fetch_and_install_bundle(const char *word, const char *hello,
                                                 const struct arguments *a)
 {
-        char *argv[] = {"haven-join", "call", NULL};
+        char *argv[] = {"haven-join", "call", nullptr};
         struct join_message m;
         enum cli_status status;
         pid_t pid = 0;
@@ -512,7 +512,7 @@ enum cli_status command_join_cluster(const struct command *command, const struct
         if (!read_join_token(a, word))
                 return cli_fail(
                         "the token is mistyped; compare it with the command that 'haven invite' printed");
-        setvbuf(stdout, NULL, _IOLBF, 0);
+        setvbuf(stdout, nullptr, _IOLBF, 0);
         enum cli_status status = fetch_and_install_bundle(word, hello, a);
         sodium_memzero(word, sizeof(word));
         return status;

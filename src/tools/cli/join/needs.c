@@ -56,15 +56,15 @@ static void add_owners_of_file(struct collector *c, const struct stat *st, bool 
 {
         const struct passwd *user = getpwuid(st->st_uid);
         const struct group *group = getgrgid(st->st_gid);
-        json_auto_t *entry = json_pack("{s:s*, s:s*}", "user", user ? user->pw_name : NULL, "group",
-                                       group ? group->gr_name : NULL);
+        json_auto_t *entry = json_pack("{s:s*, s:s*}", "user", user ? user->pw_name : nullptr, "group",
+                                       group ? group->gr_name : nullptr);
 
         add_owners(c, entry, is_fixed);
 }
 
 static void add_existing_directory(struct collector *c, const char *path)
 {
-        json_auto_t *entry = json_object_get(c->directories, path) ? NULL : join_describe_directory(path);
+        json_auto_t *entry = json_object_get(c->directories, path) ? nullptr : join_describe_directory(path);
 
         if (entry) {
                 json_object_set(c->directories, path, entry);
@@ -129,7 +129,7 @@ static void add_matching_roots(struct collector *c, const char *pattern)
 {
         glob_t found;
 
-        if (glob(pattern, 0, NULL, &found) != 0)
+        if (glob(pattern, 0, nullptr, &found) != 0)
                 return;
         for (char **path = found.gl_pathv; *path; path++)
                 add_root(c, *path);
@@ -159,7 +159,7 @@ static json_t *examine_root(struct collector *c, const char *root)
                     !join_is_within_any(target, c->roots))
                         add_root(c, target);
         }
-        return !tree ? json_null() : json_object_size(tree) > 0 ? join_digest_tree(tree) : NULL;
+        return !tree ? json_null() : json_object_size(tree) > 0 ? join_digest_tree(tree) : nullptr;
 }
 
 /* Returns the member `roots`. The loop also reaches the targets of links, which it appends. */
@@ -185,7 +185,7 @@ static void add_replicated_path(struct collector *c, const char *path, bool is_f
                 return;
         add_directory(c, path);
         set_add(c->replicated, real);
-        FTS *tree = fts_open((char *[]){real, NULL}, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
+        FTS *tree = fts_open((char *[]){real, nullptr}, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, nullptr);
         if (!tree)
                 return;
         int remaining = OWNER_SEARCH_ENTRIES_MAX;
@@ -253,8 +253,8 @@ static bool add_inventory(struct collector *c, json_t *programs)
         auto_free char *input = json_dumps(request, JSON_COMPACT),
                        *output = input && path_find_program("haven-inspect", helper) == 0
                                          ? tool_read_with_input(TOOL_ARGV(helper, "--inventory", "-"), input)
-                                         : NULL;
-        json_auto_t *inventory = output ? json_loads(output, 0, NULL) : NULL;
+                                         : nullptr;
+        json_auto_t *inventory = output ? json_loads(output, 0, nullptr) : nullptr;
         const json_t *found = json_object_get(inventory, "programs");
         for (size_t i = 0; i < json_array_size(found); i++)
                 add_program(c, json_array_get(found, i));
@@ -298,7 +298,7 @@ static void add_docker(struct collector *c, const struct config_resource *projec
 
         if (glob("/{usr/{bin,sbin}/{docker,dockerd,docker-compose,iptables-nft,apparmor_parser},"
                  "usr/{lib,libexec}/docker/cli-plugins/docker-compose,usr/local/{bin,lib/docker/cli-plugins}/docker-compose}",
-                 GLOB_BRACE, NULL, &found) == 0) {
+                 GLOB_BRACE, nullptr, &found) == 0) {
                 for (char **path = found.gl_pathv; *path; path++)
                         if (!add_package_of(c, *path) && path_is_within(*path, "/usr/local"))
                                 add_root(c, *path);
@@ -370,7 +370,7 @@ json_t *join_list_enabled_units(void)
         json_t *units = json_object();
         glob_t found;
 
-        if (glob("/etc/systemd/system/*.{wants,requires}/*", GLOB_BRACE, NULL, &found) != 0)
+        if (glob("/etc/systemd/system/*.{wants,requires}/*", GLOB_BRACE, nullptr, &found) != 0)
                 return units;
         for (char **path = found.gl_pathv; *path; path++)
                 set_add(units, basename(*path));
@@ -391,7 +391,7 @@ json_t *join_list_locales(void)
 const char *join_describe_time_zone(void)
 {
         static char path[PATH_MAX];
-        const char *name = realpath("/etc/localtime", path) ? strstr(path, "zoneinfo/") : NULL;
+        const char *name = realpath("/etc/localtime", path) ? strstr(path, "zoneinfo/") : nullptr;
 
         return name ? name + strlen("zoneinfo/") : "";
 }
@@ -417,7 +417,7 @@ json_t *join_collect_needs(const struct config *planned)
         if (!needs)
                 cli_fail("cannot describe the services, because the configuration is not valid UTF-8");
         if (!needs || !record)
-                return NULL;
+                return nullptr;
         for (const struct config_group *g = planned->group; g < end; g++)
                 for (size_t i = 0; i < g->resource_count; i++)
                         add_resource(&c, &g->resource[i]);
@@ -425,7 +425,7 @@ json_t *join_collect_needs(const struct config *planned)
                 for (char *const *path = g->same; path && *path; path++)
                         add_root(&c, *path);
         if (!add_services(&c))
-                return NULL;
+                return nullptr;
         for (const struct config_group *g = planned->group; g < end; g++)
                 for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++)
                         if (r->kind == RESOURCE_COMPOSE)

@@ -130,8 +130,8 @@ bool join_install_packages(const json_t *missing, json_t *unavailable)
         if (has_apt()) { /* Neither failure needs to prevent the installation. */
                 (void)tool_run_visibly(
                         TOOL_ARGV(PACKAGE_COMMAND, "dpkg", "--configure", "--force-confold", "--pending"),
-                        NULL);
-                (void)tool_run_visibly(TOOL_ARGV(PACKAGE_COMMAND, "apt-get", "update"), NULL);
+                        nullptr);
+                (void)tool_run_visibly(TOOL_ARGV(PACKAGE_COMMAND, "apt-get", "update"), nullptr);
         }
         json_auto_t *available = list_available(missing);
         SET_FOREACH (missing, name) {
@@ -145,7 +145,7 @@ bool join_install_packages(const json_t *missing, json_t *unavailable)
                         set_add(automatic, name);
         }
         if (!run_installation(needed)) {
-                (void)tool_run_visibly(TOOL_ARGV("tail", "-n", "15", PACKAGE_LOG), NULL);
+                (void)tool_run_visibly(TOOL_ARGV("tail", "-n", "15", PACKAGE_LOG), nullptr);
                 cli_fail(
                         "cannot install the packages; correct what apt-get reports above, and remove a conflicting package yourself");
                 return false;

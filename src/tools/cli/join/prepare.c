@@ -233,8 +233,8 @@ static bool provide_needs(const struct preparation *p)
 
 enum join_preparation join_prepare_node(int fd, const json_t *needs, const char *inviter, bool is_confirmed)
 {
-        auto_config struct config *c =
-                config_parse(json_get_string(needs, "configuration"), inviter, config_error_to_stderr, NULL);
+        auto_config struct config *c = config_parse(json_get_string(needs, "configuration"), inviter,
+                                                    config_error_to_stderr, nullptr);
 
         if (!c) {
                 cli_fail("haven " HAVEN_VERSION

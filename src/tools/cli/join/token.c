@@ -23,7 +23,7 @@ static int decode_token_symbol(char c)
         for (size_t i = 0; i < ARRAY_SIZE(lookalike_chars); i++)
                 if (lookalike_chars[i][0] == c)
                         c = lookalike_chars[i][1];
-        const char *at = c ? strchr(alphabet, c) : NULL;
+        const char *at = c ? strchr(alphabet, c) : nullptr;
         return at ? (int)(at - alphabet) : -1;
 }
 

@@ -20,7 +20,7 @@ static bool resolve(const char *host, char text[static IP_TEXT_SIZE])
 
         if (ip_parse(host, &ip) != 0 && !host[strspn(host, "0123456789.")])
                 return false;
-        if (getaddrinfo(host, NULL, &(struct addrinfo){.ai_socktype = SOCK_DGRAM}, &all) != 0)
+        if (getaddrinfo(host, nullptr, &(struct addrinfo){.ai_socktype = SOCK_DGRAM}, &all) != 0)
                 return false;
         for (const struct addrinfo *each = all; each && best.family != AF_INET; each = each->ai_next) {
                 (void)ip_from_sockaddr(each->ai_addr, &ip);
@@ -74,12 +74,11 @@ static const json_t *find_entry(const json_t *local, const char *address, bool i
         json_t *entry;
         size_t i;
 
-        json_array_foreach(local, i, entry)
-        {
+        json_array_foreach (local, i, entry) {
                 if (json_has_string(entry, "local", address) == is_equal)
                         return entry;
         }
-        return NULL;
+        return nullptr;
 }
 
 static bool is_in_network(const struct proposed_network *n, const char *address)
@@ -163,8 +162,7 @@ static void note_other_addresses(struct proposal *p)
         json_t *entry;
         size_t i;
 
-        json_array_foreach(json_object_get(json_array_get(devices, 0), "addr_info"), i, entry)
-        {
+        json_array_foreach (json_object_get(json_array_get(devices, 0), "addr_info"), i, entry) {
                 const char *address = json_get_string(entry, "local");
                 if (address[0] &&
                     !TEXT_IS_ONE_OF(address, (char *)n->virtual, (char *)n->own, (char *)n->present))

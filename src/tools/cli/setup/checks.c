@@ -152,8 +152,7 @@ static json_t *list_ports(struct proposal *p, const char *unit, const json_t *in
         struct ip ip;
         size_t i;
 
-        json_array_foreach(json_object_get(inventory, "listeners"), i, listener)
-        {
+        json_array_foreach (json_object_get(inventory, "listeners"), i, listener) {
                 int port = (int)json_get_integer(listener, "port");
                 if (follows_virtual_ip(p, unit, json_get_string(listener, "address"), port) &&
                     json_has_string(listener, "protocol", "TCP") && json_object_size(ports) < PORTS_MAX)
@@ -196,7 +195,7 @@ static void add_check(struct proposal *p, const char *owner, const json_t *ports
 /* The request goes to the virtual IP, whatever the name in the URL resolves to. */
 static bool add_given_check(struct proposal *p, const char *url)
 {
-        auto_free char *word = NULL;
+        auto_free char *word = nullptr;
         char why[REASON_TEXT_SIZE];
         size_t size;
         FILE *to = memory_stream_open(&word, &size);

@@ -115,8 +115,8 @@ static bool agree_on_plan(const struct arguments *a)
         fflush(stdout);
         auto_config struct config *c =
                 text ? config_parse(text, is_given ? a->value[OPTION_CONFIG] : "the proposal",
-                                    config_error_to_stderr, NULL)
-                     : NULL;
+                                    config_error_to_stderr, nullptr)
+                     : nullptr;
         if (!c || !find_nodes(a, c, &h) || !keeps_protection(c) || !network_check_new_addresses(c, h.self))
                 return false;
         cli_check_databases(c, h.self);
@@ -145,9 +145,10 @@ static enum cli_status run_command(const struct arguments *a, const char *name, 
         const struct command *command = command_find(name);
 
         fflush(stdout);
-        return command->run(command, &(struct arguments){.socket = a->socket,
-                                                         .count = argument ? 1 : 0,
-                                                         .positional = (char *[]){(char *)argument, NULL}});
+        return command->run(command,
+                            &(struct arguments){.socket = a->socket,
+                                                .count = argument ? 1 : 0,
+                                                .positional = (char *[]){(char *)argument, nullptr}});
 }
 
 /* The other groups run with this one. */
@@ -164,7 +165,7 @@ static const char *find_main_group(const struct config *c)
 static const char *find_shortfall(const char *socket)
 {
         json_auto_t *answer = cli_request_quietly(socket, "status");
-        auto_free struct view *v = answer ? cli_decode_status(answer) : NULL;
+        auto_free struct view *v = answer ? cli_decode_status(answer) : nullptr;
 
         for (int i = 0; v && i < v->problem_count; i++)
                 if (v->problem[i].confirmed && v->problem[i].severity == SEVERITY_SERVICE_DOWN)
@@ -172,7 +173,7 @@ static const char *find_shortfall(const char *socket)
         bool can_fail_over = v;
         for (int i = 0; v && i < v->group_count; i++)
                 can_fail_over &= v->group[i].forecast.answer == SURVIVES_YES || v->group[i].everywhere;
-        return can_fail_over ? NULL : "the services cannot fail over yet";
+        return can_fail_over ? nullptr : "the services cannot fail over yet";
 }
 
 static enum cli_status conclude(const struct handover *h, bool offers_drill)
@@ -183,7 +184,7 @@ static enum cli_status conclude(const struct handover *h, bool offers_drill)
 
         printf("\n%s and %s are a pair, with the configuration " CLI_DEFAULT_CONFIG "\n",
                h->plan->node[h->self].name, h->plan->node[h->peer].name);
-        (void)run_command(a, "health", NULL);
+        (void)run_command(a, "health", nullptr);
         const char *shortfall = find_shortfall(a->socket);
         if (shortfall)
                 status = cli_fail("%s; correct the problems that 'haven health' lists", shortfall);
@@ -199,7 +200,8 @@ static enum cli_status conclude(const struct handover *h, bool offers_drill)
 
 static enum cli_status report_existing_pair(const struct arguments *a)
 {
-        auto_config struct config *c = is_havend_running() ? cli_load_config_file(CLI_DEFAULT_CONFIG) : NULL;
+        auto_config struct config *c =
+                is_havend_running() ? cli_load_config_file(CLI_DEFAULT_CONFIG) : nullptr;
         struct handover h;
 
         if (!c)

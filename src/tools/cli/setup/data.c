@@ -31,7 +31,7 @@ const char *proposal_find_enclosing(const json_t *table, const char *path)
         SET_FOREACH (table, directory)
                 if (path_is_within(path, directory))
                         return directory;
-        return NULL;
+        return nullptr;
 }
 
 static bool overlaps(const json_t *table, const char *path)
@@ -51,8 +51,7 @@ static void add_outermost(json_t *table, const char *path, const char *reason)
 
         if (proposal_find_enclosing(table, path))
                 return;
-        json_object_foreach_safe(table, next, other, unused)
-        {
+        json_object_foreach_safe (table, next, other, unused) {
                 if (path_is_within(other, path))
                         json_object_del(table, other);
         }
@@ -84,7 +83,7 @@ static bool holds_snapshot(const char *path, const json_t *directory)
         struct stat st;
 
         if (json_get_bool(directory, "is_open") || stat(path, &st) == -1 || st.st_mode & S_IWOTH ||
-            glob(PATH_FORMAT("%s/*", path), GLOB_MARK, NULL, &found) != 0)
+            glob(PATH_FORMAT("%s/*", path), GLOB_MARK, nullptr, &found) != 0)
                 return false;
         bool is_snapshot = found.gl_pathc == 1 &&
                            file_read_head(found.gl_pathv[0], head, sizeof(head)) >= 0 &&
@@ -161,8 +160,7 @@ static void add_configuration(struct proposal *p, const char *unit)
         json_t *path;
         size_t i;
 
-        json_array_foreach(json_object_get(proposal_get_inventory(p, unit), "configuration"), i, path)
-        {
+        json_array_foreach (json_object_get(proposal_get_inventory(p, unit), "configuration"), i, path) {
                 proposal_add(p->files, json_string_value(path), "%s reads it", proposal_short_name(unit));
         }
 }
@@ -176,8 +174,7 @@ void proposal_add_unit_files(struct proposal *p, const char *unit)
         if (path_is_within(json_get_string(json_object_get(p->units, unit), "FragmentPath"), "/etc"))
                 proposal_add(p->files, json_get_string(json_object_get(p->units, unit), "FragmentPath"),
                              "a local unit");
-        json_array_foreach(json_object_get(proposal_get_inventory(p, unit), "installed"), i, path)
-        {
+        json_array_foreach (json_object_get(proposal_get_inventory(p, unit), "installed"), i, path) {
                 add_outermost(p->installed, json_string_value(path),
                               PATH_FORMAT("%s uses it, and no package has it", proposal_short_name(unit)));
         }
@@ -226,7 +223,7 @@ static const char *find_volume_obstacle(const struct proposal *p, const char *pa
                 return "would hide a user's SSH keys on the standby";
         if (!cli_can_move_into_volume(path) || json_object_size(p->volume) == VOLUME_PATHS_MAX)
                 return "holds no mount point, and at most 32 directories";
-        return NULL;
+        return nullptr;
 }
 
 /* A mirror skips the files of these servers, because it could not keep them consistent. */
@@ -234,7 +231,7 @@ static bool contains_database(const char *path)
 {
         glob_t found;
 
-        if (glob(PATH_FORMAT("%s/{,*/,*/*/}{PG_VERSION,ibdata1}", path), GLOB_BRACE, NULL, &found) != 0)
+        if (glob(PATH_FORMAT("%s/{,*/,*/*/}{PG_VERSION,ibdata1}", path), GLOB_BRACE, nullptr, &found) != 0)
                 return false;
         globfree(&found);
         return true;
@@ -279,7 +276,7 @@ static void place_state(struct proposal *p, const json_t *state)
 static bool is_suitable_for_same(const char *path)
 {
         char why[FILE_TREE_ERROR_SIZE];
-        json_auto_t *tree = config_is_valid_same_path(path) ? file_tree_read(path, NULL, why) : NULL;
+        json_auto_t *tree = config_is_valid_same_path(path) ? file_tree_read(path, nullptr, why) : nullptr;
 
         return json_object_size(tree) > 0 && file_tree_fits(tree, FILE_TREE_SMALL_BYTES);
 }
@@ -349,8 +346,7 @@ static void exclude_databases(struct proposal *p, json_t *table, const json_t *o
         json_t *unused;
         void *next;
 
-        json_object_foreach_safe(table, next, path, unused)
-        {
+        json_object_foreach_safe (table, next, path, unused) {
                 if (!overlaps(of_databases, path))
                         continue;
                 if (!proposal_find_enclosing(of_databases, path))

@@ -117,7 +117,7 @@ static bool invite_node(const struct handover *h)
 
 static bool invite_witness(const struct handover *h)
 {
-        return h->plan->arbiter.type != ARBITER_WITNESS || invite(h, NULL);
+        return h->plan->arbiter.type != ARBITER_WITNESS || invite(h, nullptr);
 }
 
 static bool start_havend(const struct handover *h)
@@ -143,7 +143,7 @@ static bool admit_peer(const struct handover *h)
 
 static int run_and_wait(const void *argv)
 {
-        return !tool_run(argv, NULL);
+        return !tool_run(argv, nullptr);
 }
 
 /* The output of a successful command, such as the differences from a provisional configuration, is not

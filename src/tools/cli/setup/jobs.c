@@ -15,7 +15,7 @@
 #include <glob.h>
 #include <sys/stat.h>
 
-#define CRON_FILES    "{/etc/crontab,/etc/cron.{d,hourly,daily,weekly,monthly}/*,/var/spool/cron/{,crontabs/}*}"
+#define CRON_FILES "{/etc/crontab,/etc/cron.{d,hourly,daily,weekly,monthly}/*,/var/spool/cron/{,crontabs/}*}"
 #define CRON_SIZE_MAX (1 << 20)
 #define SEPARATORS    " \t\n\"'`;&|<>=()"
 
@@ -63,7 +63,7 @@ static const char *find_common_place(const struct application *app, const char *
         SET_FOREACH (app->places, place)
                 if (json_object_get(paths, place))
                         return place;
-        return NULL;
+        return nullptr;
 }
 
 static bool is_packaged(const char *file)
@@ -104,15 +104,15 @@ static void examine_timer(struct proposal *p, const struct application *app, con
 /* A package's job that tests for systemd leaves the work to a timer. */
 static char *read_jobs(const char *file)
 {
-        auto_free char *text = NULL;
-        char *jobs = NULL;
+        auto_free char *text = nullptr;
+        char *jobs = nullptr;
         size_t size;
         FILE *to = memory_stream_open(&jobs, &size);
 
         (void)file_read_all(file, CRON_SIZE_MAX, &text);
         bool is_script = text && text_starts_with(text, "#!"),
              yields = text && strstr(text, "/run/systemd/system");
-        for (char *rest = yields ? NULL : text, *line; (line = strsep(&rest, "\n"));) {
+        for (char *rest = yields ? nullptr : text, *line; (line = strsep(&rest, "\n"));) {
                 line += strspn(line, " \t");
                 if (line[0] && line[0] != '#' && (is_script || strchr("0123456789*@", line[0])))
                         fprintf(to, "%s\n", line);
@@ -180,7 +180,7 @@ void proposal_find_jobs(struct proposal *p)
         add_places(p, &app);
         SET_FOREACH (p->units, name)
                 examine_timer(p, &app, name);
-        if (glob(CRON_FILES, GLOB_BRACE, NULL, &files) != 0)
+        if (glob(CRON_FILES, GLOB_BRACE, nullptr, &files) != 0)
                 return;
         for (char **file = files.gl_pathv; *file; file++)
                 if (text_is_sanitized(*file) && !strpbrk(basename(*file), ".~")) /* cron skips such names. */

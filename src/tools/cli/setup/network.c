@@ -32,9 +32,9 @@ static struct {
 
 json_t *network_query(const char *const *argv)
 {
-        auto_free char *text = tool_read(argv, NULL);
+        auto_free char *text = tool_read(argv, nullptr);
 
-        return text ? json_loads(text, 0, NULL) : NULL;
+        return text ? json_loads(text, 0, nullptr) : nullptr;
 }
 
 json_t *network_list_addresses(const char *host)
@@ -44,10 +44,8 @@ json_t *network_list_addresses(const char *host)
         struct ip wanted, ip;
         size_t d, i;
 
-        json_array_foreach(devices, d, device)
-        {
-                json_array_foreach(json_object_get(device, "addr_info"), i, entry)
-                {
+        json_array_foreach (devices, d, device) {
+                json_array_foreach (json_object_get(device, "addr_info"), i, entry) {
                         if (ip_parse(host, &wanted) != 0 ||
                             ip_parse(json_get_string(entry, "local"), &ip) != 0 ||
                             !ip_same_network(&ip, &wanted, (uint8_t)json_get_integer(entry, "prefixlen")) ||
@@ -72,7 +70,7 @@ static bool is_unused(const struct ip *ip)
                 return true;
         (void)TOOL_TEST("ip", "neighbour", "flush", "to", ip_format(ip, text));
         (void)sendto(fd, "", 0, 0, (struct sockaddr *)&sa, size);
-        poll(NULL, 0, NEIGHBOR_WAIT_MS);
+        poll(nullptr, 0, NEIGHBOR_WAIT_MS);
         json_auto_t *neighbors = network_query(TOOL_ARGV("ip", "-json", "neighbour", "show", "to", text));
         const char *mac = json_get_string(json_array_get(neighbors, 0), "lladdr");
         if (!mac[0])
@@ -88,7 +86,7 @@ static const struct config_address_resource *find_virtual_ip(const struct config
                 for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++)
                         if (r->kind == RESOURCE_ADDRESS)
                                 return &r->address;
-        return NULL;
+        return nullptr;
 }
 
 bool network_check_new_addresses(const struct config *c, int self)
@@ -106,7 +104,7 @@ static json_t *find_files(const struct ip *ip)
         char text[IP_TEXT_SIZE];
         glob_t files;
 
-        if (glob(NETWORK_FILES, GLOB_BRACE, NULL, &files) != 0)
+        if (glob(NETWORK_FILES, GLOB_BRACE, nullptr, &files) != 0)
                 return found;
         for (char **path = files.gl_pathv; *path; path++)
                 if (!strpbrk(*path, "'\"\\%$") && TOOL_TEST("grep", "-qswF", ip_format(ip, text), *path))
@@ -163,7 +161,7 @@ bool network_add_own_address(const struct config *c, int self)
         text_copy(added.address, sizeof(added.address), address);
         text_copy(added.device, sizeof(added.device), device);
         return TOOL_RUN("ip", "address", "add", address, "dev", device,
-                        own->family == AF_INET6 ? "nodad" : NULL);
+                        own->family == AF_INET6 ? "nodad" : nullptr);
 }
 
 void network_remove_own_address(void)

@@ -50,7 +50,7 @@ static bool add_project(struct proposal *p, const json_t *entry)
 {
         const char *name = json_get_string(entry, "name");
         json_t *listed = json_object_get(entry, "files");
-        char *files[FILES_MAX + 1] = {NULL}, why[COMPOSE_ERROR_SIZE];
+        char *files[FILES_MAX + 1] = {nullptr}, why[COMPOSE_ERROR_SIZE];
 
         for (size_t i = 0; i < FILES_MAX; i++)
                 files[i] = (char *)json_string_value(json_array_get(listed, i));
@@ -81,15 +81,14 @@ bool proposal_find_projects(struct proposal *p)
 {
         char program[PATH_SIZE];
         auto_free char *text =
-                path_find_program("haven-compose", program) == 0 ? TOOL_READ(program, "list") : NULL;
-        json_auto_t *all = text ? json_loads(text, 0, NULL) : NULL;
+                path_find_program("haven-compose", program) == 0 ? TOOL_READ(program, "list") : nullptr;
+        json_auto_t *all = text ? json_loads(text, 0, nullptr) : nullptr;
         json_t *entry;
         size_t i;
 
         if (!all && systemd_read_activity("docker") == SYSTEMD_ACTIVE)
                 proposal_note(p->doubts, "Docker did not list its containers, so they were left out.");
-        json_array_foreach(all, i, entry)
-        {
+        json_array_foreach (all, i, entry) {
                 const char *name = json_get_string(entry, "name");
                 if (p->args->count > 1 && !is_named(p->args, name))
                         proposal_note(

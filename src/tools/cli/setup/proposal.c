@@ -47,23 +47,23 @@ const char *proposal_ask(const struct proposal *p, enum cli_option option, const
         static char line[512];
 
         if (p->args->given[option])
-                return p->args->value[option][0] ? p->args->value[option] : NULL;
+                return p->args->value[option][0] ? p->args->value[option] : nullptr;
         if (p->args->given[OPTION_YES] || p->args->given[OPTION_PROPOSAL] || !isatty(STDIN_FILENO))
-                return NULL;
+                return nullptr;
         fflush(stdout);
         cli_print_prompt(stderr, "%s (--%s): ", question, arguments_option_name(option));
         if (!fgets(line, sizeof(line), stdin))
-                return NULL;
+                return nullptr;
         char *answer = line + strspn(line, " \t");
         for (size_t n = strlen(answer); n > 0 && strchr(" \t\r\n", answer[n - 1]); n--)
                 answer[n - 1] = '\0';
-        return answer[0] ? answer : NULL;
+        return answer[0] ? answer : nullptr;
 }
 
 /* The node web1 gives the name "web". */
 static bool choose_names(struct proposal *p)
 {
-        if (!cli_get_local_node_name(p->args, NULL, p->self))
+        if (!cli_get_local_node_name(p->args, nullptr, p->self))
                 return false;
         if (!text_is_valid_name(p->peer) || strlen(p->peer) >= NAME_SIZE ||
             ip_parse(p->peer, &(struct ip){0}) == 0) {
@@ -137,7 +137,7 @@ char *proposal_make(const struct arguments *a)
         json_t **tables[] = {&p.units,     &p.services, &p.databases, &p.projects, &p.timers, &p.state,
                              &p.installed, &p.files,    &p.volume,    &p.mirrors,  &p.same,   &p.checks,
                              &p.losses,    &p.doubts,   &p.cron_jobs, &p.obstacles};
-        char *text = NULL;
+        char *text = nullptr;
         size_t size;
 
         for (size_t i = 0; i < ARRAY_SIZE(tables); i++)

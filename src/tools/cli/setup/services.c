@@ -68,7 +68,7 @@ static json_t *read_units(struct proposal *p, const json_t *names)
 {
         json_auto_t *units =
                 systemd_read_units((struct systemd_options){.limit = SPAN_FOREVER}, names, properties);
-        json_t *last = NULL;
+        json_t *last = nullptr;
 
         for (size_t i = 0; i < json_array_size(units); i++) {
                 json_t *unit = json_array_get(units, i);
@@ -97,7 +97,7 @@ static const json_t *get_trigger(const struct proposal *p, const json_t *unit, c
                 if (text_ends_with(name, suffix) &&
                     has_word(json_object_get(p->units, name), "ActiveState", "active"))
                         return json_object_get(p->units, name);
-        return NULL;
+        return nullptr;
 }
 
 /* A worker can be between two runs, and a socket starts its service on demand. */
@@ -148,8 +148,8 @@ static bool take_inventory(struct proposal *p, const json_t *names)
                 return true;
         auto_free char *text = path_find_program("haven-inspect", program) == 0
                                        ? tool_read(TOOL_ARGV(program, "--inventory"), names)
-                                       : NULL;
-        json_auto_t *result = text ? json_loads(text, 0, NULL) : NULL;
+                                       : nullptr;
+        json_auto_t *result = text ? json_loads(text, 0, nullptr) : nullptr;
         json_t *entry;
         size_t i;
 
@@ -158,14 +158,12 @@ static bool take_inventory(struct proposal *p, const json_t *names)
                         "cannot take the inventory with haven-inspect; check that the package haven is installed");
                 return false;
         }
-        json_array_foreach(json_object_get(result, "programs"), i, entry)
-        {
+        json_array_foreach (json_object_get(result, "programs"), i, entry) {
                 json_object_set(
                         json_object_get(p->units, json_get_string(entry, "object") + strlen("service ")),
                         "inventory", entry);
         }
-        json_array_foreach(json_object_get(result, "findings"), i, entry)
-        {
+        json_array_foreach (json_object_get(result, "findings"), i, entry) {
                 if (json_has_string(entry, "code", "inspection-incomplete"))
                         proposal_note(p->doubts, "The search was incomplete: %s.",
                                       json_get_string(entry, "cause"));
@@ -182,8 +180,7 @@ static int find_port(const struct proposal *p, const char *unit, const char *por
         struct ip ip;
         size_t i;
 
-        json_array_foreach(json_object_get(proposal_get_inventory(p, unit), "listeners"), i, listener)
-        {
+        json_array_foreach (json_object_get(proposal_get_inventory(p, unit), "listeners"), i, listener) {
                 int port = (int)json_get_integer(listener, "port");
                 if (ip_parse(json_get_string(listener, "address"), &ip) == 0 &&
                     !(is_public && ip_is_loopback(&ip)) &&
@@ -208,14 +205,14 @@ static bool is_relay(const struct proposal *p, const char *unit, const json_t *c
 {
         bool has_other_server = false;
 
-        if (find_port(p, unit, "25 53", false) && !find_port(p, unit, NULL, true))
+        if (find_port(p, unit, "25 53", false) && !find_port(p, unit, nullptr, true))
                 return true;
         if (!find_port(p, unit, "25", true))
                 return false;
         SET_FOREACH (candidates, other) {
                 if (find_port(p, other, "110 143 465 587 993 995", true))
                         return false;
-                has_other_server |= strcmp(other, unit) != 0 && find_port(p, other, NULL, true);
+                has_other_server |= strcmp(other, unit) != 0 && find_port(p, other, nullptr, true);
         }
         return has_other_server;
 }
@@ -245,11 +242,11 @@ static bool needs(const struct proposal *p, const char *client, const char *serv
 static void choose_by_evidence(const struct proposal *p, const char *name, json_t *chosen)
 {
         const json_t *unit = json_object_get(p->units, name), *socket = get_trigger(p, unit, ".socket");
-        int port = find_port(p, name, NULL, true);
+        int port = find_port(p, name, nullptr, true);
 
-        if (port || find_port(p, name, NULL, false))
+        if (port || find_port(p, name, nullptr, false))
                 proposal_add(chosen, name, "listens on %sport %d", port ? "" : "the local ",
-                             port ? port : find_port(p, name, NULL, false));
+                             port ? port : find_port(p, name, nullptr, false));
         else if (socket && (has_processes(unit) || json_get_string(socket, "Listen")[0] != '/'))
                 proposal_add(chosen, name, "serves %s", json_get_string(socket, "Id"));
         else if (has_state(p, name))
@@ -287,7 +284,7 @@ static json_t *choose_units(struct proposal *p, const json_t *running, const jso
                 if (!is_relay(p, unit, running))
                         set_add(candidates, unit);
         SET_FOREACH (candidates, unit)
-                if (is_automatic && find_port(p, unit, NULL, true))
+                if (is_automatic && find_port(p, unit, nullptr, true))
                         choose_by_evidence(p, unit, chosen);
         while (choose_related(p, candidates, false, chosen))
                 continue;
@@ -298,7 +295,7 @@ static json_t *choose_units(struct proposal *p, const json_t *running, const jso
                 continue;
         SET_FOREACH (running, unit)
                 if (!json_object_get(chosen, unit) &&
-                    (json_object_get(candidates, unit) || find_port(p, unit, NULL, true)))
+                    (json_object_get(candidates, unit) || find_port(p, unit, nullptr, true)))
                         proposal_note(
                                 p->doubts,
                                 "%s was left out. If the application needs it, name all units as arguments.",
@@ -320,7 +317,7 @@ static bool add_database(struct proposal *p, const char *unit)
         const char *type = strcmp(name, "postgres") == 0   ? "postgresql"
                            : strcmp(name, "mariadbd") == 0 ? "mariadb"
                            : strcmp(name, "mysqld") == 0   ? "mysql"
-                                                           : NULL;
+                                                           : nullptr;
         return type && realpath(PATH_FORMAT("/proc/%d/cwd", pid), data) &&
                json_object_set_new(p->databases, unit, json_pack("{s:s, s:s}", "type", type, "data", data)) ==
                        0;
@@ -330,7 +327,7 @@ static bool add_database(struct proposal *p, const char *unit)
  * clients starts after the others. */
 static int count_obstacles(const struct proposal *p, const char *unit, const json_t *remaining)
 {
-        int count = find_port(p, unit, NULL, true) ? 1 : 0;
+        int count = find_port(p, unit, nullptr, true) ? 1 : 0;
 
         SET_FOREACH (remaining, other)
                 if (strcmp(other, unit) != 0)
@@ -343,7 +340,7 @@ static int count_obstacles(const struct proposal *p, const char *unit, const jso
 static void add_in_order(struct proposal *p, json_t *remaining)
 {
         while (json_object_size(remaining) > 0) {
-                const char *next = NULL;
+                const char *next = nullptr;
                 SET_FOREACH (remaining, unit)
                         if (!next ||
                             count_obstacles(p, unit, remaining) < count_obstacles(p, next, remaining))
@@ -355,7 +352,7 @@ static void add_in_order(struct proposal *p, json_t *remaining)
                                 proposal_add(p->services, json_get_string(socket, "Id"), "starts %s",
                                              proposal_short_name(next));
                         json_object_set(p->services, next, json_object_get(remaining, next));
-                } else if (!find_port(p, next, NULL, true)) {
+                } else if (!find_port(p, next, nullptr, true)) {
                         proposal_note(
                                 p->doubts,
                                 "%s accepts only local connections now, but must also listen on the network for replication. Restrict its port in your firewall.",

@@ -69,9 +69,9 @@ static bool wait_for_systemd(const struct handover *h)
 static bool start_groups(const struct handover *h)
 {
         const struct config *c = h->plan;
-        json_auto_t *answer = NULL;
+        json_auto_t *answer = nullptr;
         auto_free struct view *v =
-                cli_query(h->args->socket, "status", &answer) == CLI_OK ? cli_decode_status(answer) : NULL;
+                cli_query(h->args->socket, "status", &answer) == CLI_OK ? cli_decode_status(answer) : nullptr;
         bool good = v;
 
         for (const struct config_group *g = c->group; good && g < c->group + c->group_count; g++)

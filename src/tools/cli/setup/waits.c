@@ -43,7 +43,7 @@ static enum goal_state wait_with_progress(const struct handover *h, struct goal 
         goal->on_progress = print_progress;
         fflush(stdout);
         enum goal_state state = goal_wait(goal, h->args->socket, timeout);
-        goal->user = NULL;
+        goal->user = nullptr;
         return state;
 }
 
@@ -101,7 +101,7 @@ static span get_start_limit(const struct config *c)
 static void print_causes(const struct handover *h)
 {
         json_auto_t *answer = cli_request_quietly(h->args->socket, "status");
-        auto_free struct view *v = answer ? cli_decode_status(answer) : NULL;
+        auto_free struct view *v = answer ? cli_decode_status(answer) : nullptr;
 
         for (int i = 0; v && i < v->group_count; i++) {
                 const struct view_group *g = &v->group[i];

@@ -16,7 +16,7 @@
 
 static const char *quote(char word[static PATH_MAX], const char *text)
 {
-        auto_free char *quoted = NULL;
+        auto_free char *quoted = nullptr;
         size_t size;
         FILE *to = memory_stream_open(&quoted, &size);
 
@@ -152,8 +152,7 @@ static void write_project(const struct proposal *p, const char *name, FILE *to)
         json_t *file;
         size_t i, n = 0;
 
-        json_array_foreach(json_object_get(json_object_get(p->projects, name), "files"), i, file)
-        {
+        json_array_foreach (json_object_get(json_object_get(p->projects, name), "files"), i, file) {
                 n += text_format(list + n, sizeof(list) - n, "%s%s", i ? ", " : "",
                                  QUOTED(json_string_value(file)));
         }
@@ -199,8 +198,9 @@ static void write_resources(const struct proposal *p, FILE *to)
 
 static void write_groups(const struct proposal *p, FILE *to)
 {
-        const char *database =
-                json_object_size(p->volume) > 0 ? NULL : json_object_iter_key(json_object_iter(p->databases));
+        const char *database = json_object_size(p->volume) > 0
+                                       ? nullptr
+                                       : json_object_iter_key(json_object_iter(p->databases));
         json_auto_t *earlier = json_object();
 
         write_database_groups(p, database, earlier, to);

@@ -30,7 +30,7 @@ struct view *teardown_fetch_status(const char *socket)
 {
         json_auto_t *answer = cli_send_quietly(socket, "command", "status", CLI_QUERY_TIMEOUT_S);
 
-        return answer ? cli_decode_status(answer) : NULL;
+        return answer ? cli_decode_status(answer) : nullptr;
 }
 
 static bool is_elsewhere(const struct view *v, const struct view_group *g)
@@ -56,18 +56,18 @@ static const struct view_group *find_unproven_group(const struct view *v, bool i
         for (const struct view_group *g = v->group; g < v->group + v->group_count; g++)
                 if (is_elsewhere(v, g) || (!is_trusted && !has_current_data(v, g)))
                         return g;
-        return NULL;
+        return nullptr;
 }
 
 static bool move_groups_here(const char *socket, const struct config *c, bool is_trusted)
 {
         for (const struct config_group *group = c->group; group < c->group + c->group_count; group++) {
                 auto_free struct view *v = teardown_fetch_status(socket);
-                const struct view_group *g = v ? view_find_group(v, group->name) : NULL;
+                const struct view_group *g = v ? view_find_group(v, group->name) : nullptr;
                 if (!g || !is_elsewhere(v, g))
                         continue;
-                const char *force = is_trusted && g->forecast.switchover_loses ? "--force" : NULL;
-                if (!tool_run_visibly(HAVEN(socket, "move", g->name, v->self, force), NULL))
+                const char *force = is_trusted && g->forecast.switchover_loses ? "--force" : nullptr;
+                if (!tool_run_visibly(HAVEN(socket, "move", g->name, v->self, force), nullptr))
                         return false;
         }
         return true;
@@ -100,7 +100,8 @@ bool teardown_gather_groups(const char *socket, const struct config *c, bool is_
                 return false;
         auto_free struct view *v = teardown_fetch_status(socket);
         for (int i = 0; v && i < v->node_count; i++)
-                if (!v->node[i].self && !tool_run(HAVEN(socket, "standby", "--force", v->node[i].name), NULL))
+                if (!v->node[i].self &&
+                    !tool_run(HAVEN(socket, "standby", "--force", v->node[i].name), nullptr))
                         return false;
         return v && verify_groups(socket, is_trusted);
 }
@@ -129,14 +130,14 @@ static char *build_emptying_text(const struct config *c, const struct view *v)
 {
         auto_free char *canonical = config_reparsable_text(c);
         bool is_failing = false, in_volume = false, skips = false;
-        char *text = NULL, name[NAME_SIZE];
+        char *text = nullptr, name[NAME_SIZE];
         size_t size;
         FILE *to = memory_stream_open(&text, &size);
 
         for (char *rest = canonical, *line; (line = strsep(&rest, "\n"));) {
                 if (line[0] != ' ') {
                         const struct view_group *g =
-                                sscanf(line, "group %31s", name) == 1 ? view_find_group(v, name) : NULL;
+                                sscanf(line, "group %31s", name) == 1 ? view_find_group(v, name) : nullptr;
                         is_failing = g && strcmp(g->state, "started") != 0;
                 } else if (strspn(line, " ") == strlen(INDENT) && text_ends_with(line, "{")) {
                         in_volume = text_starts_with(line, INDENT "volume ");
@@ -202,7 +203,7 @@ bool teardown_empty_volumes(const char *socket, const struct config *c)
                 return false;
         }
         puts("copying the volumes to this server's own disks");
-        return tool_run(HAVEN(socket, "apply", "--force", "--no-wait", EMPTYING_CONFIG), NULL) &&
+        return tool_run(HAVEN(socket, "apply", "--force", "--no-wait", EMPTYING_CONFIG), nullptr) &&
                wait_for_empty_volumes(socket, c);
 }
 
@@ -221,7 +222,7 @@ void teardown_dismiss_nodes(const char *socket, const json_t *plan)
         text_copy(directory, sizeof(directory), socket);
         auto_free char *output = text && path_find_program("haven-admin", helper) == 0
                                          ? TOOL_READ(helper, "teardown", dirname(directory), text)
-                                         : NULL;
+                                         : nullptr;
         json_auto_t *leaving = json_object();
         set_add_words(leaving, output ? output : "");
         for (const struct view_node *n = v->node; n < v->node + v->node_count; n++)
@@ -238,7 +239,7 @@ void teardown_wait_for_keeper(const char *socket, const json_t *plan)
              usleep(POLL_INTERVAL_US)) {
                 auto_free struct view *v = teardown_fetch_status(socket);
                 const struct view_node *keeper =
-                        v ? view_find_node(v, json_get_string(plan, "keeper")) : NULL;
+                        v ? view_find_node(v, json_get_string(plan, "keeper")) : nullptr;
                 if (!keeper || strcmp(keeper->state, "offline") == 0)
                         return;
         }

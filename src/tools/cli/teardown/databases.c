@@ -29,7 +29,7 @@ bool teardown_release_database(const char *name, const json_t *database)
 
         if (path_find_program("haven-standalone", helper) == 0)
                 return tool_run_visibly(
-                        TOOL_ARGV(helper, "--sole-copy", name, json_get_string(database, "data")), NULL);
+                        TOOL_ARGV(helper, "--sole-copy", name, json_get_string(database, "data")), nullptr);
         cli_fail("cannot find haven-standalone; check that haven is installed completely");
         return false;
 }
@@ -52,7 +52,7 @@ static void remove_files(const char *data, const char *pattern)
 /* postmaster.pid has the port, and in the next line the directory of the socket. */
 static bool clean_postgresql(const char *data, const char *user)
 {
-        char text[4096], *rest = text, *port = NULL;
+        char text[4096], *rest = text, *port = nullptr;
 
         (void)file_read_head(PATH_FORMAT("%s/postmaster.pid", data), text, sizeof(text));
         for (int line = 0; line < POSTMASTER_PORT_LINE; line++)
@@ -72,7 +72,7 @@ static bool remove_private_directory(const char *data)
         const char *path = PATH_FORMAT("%s/.haven", data), *outside = PATH_FORMAT("%s.haven", data);
         glob_t found;
 
-        if (glob(PATH_FORMAT("%s/{before,kept-}*/*", path), GLOB_BRACE, NULL, &found) != 0) {
+        if (glob(PATH_FORMAT("%s/{before,kept-}*/*", path), GLOB_BRACE, nullptr, &found) != 0) {
                 directory_remove_tree(path);
                 return true;
         }

@@ -26,7 +26,7 @@
 /* Stores the word that follows `before` in the output of ip(8). */
 static bool read_ip_word(const char *const *argv, const char *before, char word[static IFNAMSIZ])
 {
-        auto_free char *output = tool_read(argv, NULL);
+        auto_free char *output = tool_read(argv, nullptr);
         const char *at = strstr(output, before);
 
         return at && sscanf(at + strlen(before), "%15s", word) == 1;
@@ -56,7 +56,7 @@ static bool add_address(const char *address, const json_t *settings)
                     !read_ip_word(TOOL_ARGV("ip", "-o", "address", "show", "to", address), ": ", device))
                         (void)read_ip_word(TOOL_ARGV("ip", "-o", "route", "get", ip), " dev ", device);
                 if (!TOOL_RUN("ip", "address", "add", address, "dev", device,
-                              strchr(ip, ':') ? "nodad" : NULL))
+                              strchr(ip, ':') ? "nodad" : nullptr))
                         return false;
                 if (json_get_bool(settings, "is_source"))
                         prefer_as_source(ip, device);

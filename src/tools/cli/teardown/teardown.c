@@ -112,7 +112,7 @@ static json_t *make_plan(const struct config *c, const json_t *record, json_t *e
                                 cli_fail(
                                         "without haven, nothing would provide %s %s; move its data to a local file system, and remove that section first",
                                         config_resource_type_name(r->kind), r->name);
-                                return NULL;
+                                return nullptr;
                         }
                         plan_resource(plan, &c->group[i], r, ending);
                 }
@@ -145,7 +145,7 @@ static const struct view_node *find_other_node(const struct view *v, bool offlin
         for (const struct view_node *n = v->node; n < v->node + v->node_count; n++)
                 if (!n->self && (strcmp(n->state, "offline") == 0) == offline)
                         return n;
-        return NULL;
+        return nullptr;
 }
 
 /* Returns whether removing haven from this node would end the services of a pair that `haven setup` has made. */
@@ -164,7 +164,7 @@ static bool is_last_node(const struct view *v, const json_t *record)
 
 static bool check_cluster(const struct request *request, const struct view *v)
 {
-        const struct view_node *offline = v ? find_other_node(v, true) : NULL;
+        const struct view_node *offline = v ? find_other_node(v, true) : nullptr;
 
         if (!v)
                 cli_fail(
@@ -206,7 +206,7 @@ static enum cli_status carry_out(const char *socket, json_t *record)
         const json_t *plan = json_object_get(record, "teardown");
         const char *path = cli_default_config_path();
         bool is_leaving = json_get_bool(plan, "is_leaving");
-        auto_free struct view *v = is_leaving ? NULL : teardown_fetch_status(socket);
+        auto_free struct view *v = is_leaving ? nullptr : teardown_fetch_status(socket);
 
         for (int i = 0; v && v->quorum_held && i < v->group_count; i++)
                 if (v->group[i].node[0] && strcmp(v->group[i].node, v->self) != 0)
@@ -243,14 +243,14 @@ static struct config *load_configuration(const char *socket, const struct view *
         text_copy(directory, sizeof(directory), socket);
         return config_load_lenient(v ? PATH_FORMAT("%s/" PATH_RUNNING_CONFIG, dirname(directory))
                                      : cli_default_config_path(),
-                                   config_error_to_stderr, NULL, &is_valid);
+                                   config_error_to_stderr, nullptr, &is_valid);
 }
 
 static enum cli_status end_cluster(const struct request *request, json_t *record, const struct view *v)
 {
         bool is_handing_over = json_get_bool(record, "is_handing_over"),
              is_configured = v || has_configuration();
-        auto_config struct config *c = is_configured ? load_configuration(request->socket, v) : NULL;
+        auto_config struct config *c = is_configured ? load_configuration(request->socket, v) : nullptr;
         json_auto_t *ending = json_object(), *plan = make_plan(c, record, ending);
 
         if (!is_configured && !is_handing_over) {
@@ -285,7 +285,7 @@ static enum cli_status run_request(const struct request *request)
         const json_t *plan = json_object_get(record, "teardown");
         auto_free struct view *v = teardown_fetch_status(request->socket);
 
-        setvbuf(stdout, NULL, _IOLBF, 0);
+        setvbuf(stdout, nullptr, _IOLBF, 0);
         if (plan && (json_get_bool(plan, "is_leaving") || !has_configuration()))
                 return carry_out(request->socket, record);
         if (request->only_if_last && !is_last_node(v, record))

@@ -58,7 +58,7 @@ static void convert_address(struct haresources_line *l, const char *text)
                 (strlen(text) > 2 && strchr(text, '.') && strcmp(text + strlen(text) - 2, "::") == 0 ? 2 : 0);
         char *copy = arena_strndup(&im->arena, text, length), *address = strsep(&copy, "/"),
              *bits = strsep(&copy, "/"), *device = strsep(&copy, "/");
-        const struct machine_address *network = NULL;
+        const struct machine_address *network = nullptr;
         struct ip ip;
 
         if (ip_parse(address, &ip) == 0 && (!bits || !*bits))
@@ -194,7 +194,7 @@ static const char *resolve_disk_path(struct import *im, const char *text)
                         return arena_format(&im->arena, "/dev/disk/by-%s/%s", tags[i].kind,
                                             escape_udev_label(im, text + n));
         }
-        return text[0] == '/' && text[1] != '/' ? text : NULL; /* //SERVER/SHARE is a CIFS share. */
+        return text[0] == '/' && text[1] != '/' ? text : nullptr; /* //SERVER/SHARE is a CIFS share. */
 }
 
 /* Returns whether the Filesystem resource mounts a writable disk. Network file systems, bind mounts, loop
@@ -204,7 +204,7 @@ static bool is_writable_disk(const char *device, char *const *part, int parts)
 {
         static const char *const others[] = {"ro", "loop", "bind", "rbind"};
         struct config_resource r = {.kind = RESOURCE_OCF, .ocf.agent = "heartbeat:Filesystem"};
-        char type[64], *environment[] = {type, NULL};
+        char type[64], *environment[] = {type, nullptr};
 
         text_format(type, sizeof(type), "fstype=%s", parts > 3 && *part[3] ? part[3] : "ext4");
         r.ocf.parameters = environment;
@@ -220,8 +220,8 @@ static bool convert_filesystem(struct haresources_line *l, char *const *part, in
 {
         struct import *im = l->importer->im;
         struct arena_string options = {.arena = &im->arena};
-        const char *device = parts < 3 ? NULL : resolve_disk_path(im, part[1]);
-        char *save = NULL;
+        const char *device = parts < 3 ? nullptr : resolve_disk_path(im, part[1]);
+        char *save = nullptr;
 
         if (!device || !is_writable_disk(device, part, parts))
                 return false;
@@ -229,7 +229,8 @@ static bool convert_filesystem(struct haresources_line *l, char *const *part, in
         import_set_value(im, f, "device", "%s", device);
         if (parts > 3 && *part[3])
                 import_set_value(im, f, "type", "%s", part[3]);
-        for (char *w = parts > 4 ? strtok_r(part[4], ",", &save) : NULL; w; w = strtok_r(NULL, ",", &save))
+        for (char *w = parts > 4 ? strtok_r(part[4], ",", &save) : nullptr; w;
+             w = strtok_r(nullptr, ",", &save))
                 if (!TEXT_IS_ONE_OF(w, "nofail", "noauto", "auto", "defaults", "rw"))
                         arena_string_append(&options, "%s%s", options.text ? "," : "", w);
         if (options.text)
@@ -292,7 +293,7 @@ static void convert_resource(struct haresources_line *l, const char *word)
         import_add_section(im, l->group, "service", unit);
         if (unit != copy)
                 import_add_remark(
-                        im, REMARK_CHANGED, l->directive->location, NULL,
+                        im, REMARK_CHANGED, l->directive->location, nullptr,
                         "apache became the service apache2, which is the unit name on Debian; on other "
                         "distributions, change the name to httpd");
 }
@@ -335,7 +336,7 @@ static void convert_haresources_line(struct heartbeat_importer *h, struct direct
 
         name = arena_strndup(&h->im->arena, name, strcspn(name, "/"));
         l.group = import_add_section(
-                h->im, NULL, "group",
+                h->im, nullptr, "group",
                 import_unique_name(h->im, "group",
                                    is_address(name) ? arena_format(&h->im->arena, "ip-%s", name) : name));
         l.group->comment = d->comment;
@@ -377,8 +378,8 @@ static void convert_haresources_line(struct heartbeat_importer *h, struct direct
  * lines that end in a backslash are joined. */
 void hb_convert_haresources(struct heartbeat_importer *h, const char *path)
 {
-        struct directive *root = directive_new(h->im, NULL, (struct input_location){path, 0}, 0, NULL);
-        char *text = access(path, F_OK) == 0 ? import_read_file(h->im, path) : NULL, *save = text;
+        struct directive *root = directive_new(h->im, nullptr, (struct input_location){path, 0}, 0, nullptr);
+        char *text = access(path, F_OK) == 0 ? import_read_file(h->im, path) : nullptr, *save = text;
         struct arena_string joined = {.arena = &h->im->arena}, comment = joined;
         struct input_location at = {path, 0}, begun = at;
 
@@ -408,7 +409,7 @@ void hb_convert_haresources(struct heartbeat_importer *h, const char *path)
         }
         if (!root->first && !h->im->failed)
                 import_add_remark(h->im, REMARK_NEEDS_EDIT, at,
-                                  import_add_section(h->im, NULL, "group", "NAME"),
+                                  import_add_section(h->im, nullptr, "group", "NAME"),
                                   "add a group to the new configuration: no resources were imported, because "
                                   "haresources is missing or empty");
 }

@@ -43,11 +43,11 @@ static struct hb_link *find_or_add_link(struct hb_link_list *links, const char *
                         return &links->link[i];
         if (links->count == LINKS_MAX) {
                 import_add_remark(
-                        links->importer->im, REMARK_NOT_IMPORTED, at, NULL,
+                        links->importer->im, REMARK_NOT_IMPORTED, at, nullptr,
                         "the heartbeat link over %.50s is not imported, because haven supports at most %d "
                         "links",
                         device, LINKS_MAX);
-                return NULL;
+                return nullptr;
         }
         links->link[links->count] = (struct hb_link){.device = device, .location = at};
         return &links->link[links->count++];
@@ -72,7 +72,7 @@ static void collect_links(struct hb_link_list *links)
                         }
                         if (!is_peer)
                                 import_add_remark(
-                                        links->importer->im, REMARK_CHANGED, d->location, NULL,
+                                        links->importer->im, REMARK_CHANGED, d->location, nullptr,
                                         "%s: the new configuration sends heartbeats by unicast instead; to "
                                         "use broadcast or multicast, set 'broadcast' or 'multicast' in each "
                                         "node section",
@@ -85,7 +85,7 @@ static const char *find_interface_address(struct import *im, const char *device)
         for (const struct machine_address *a = im->machine.address; a; a = a->next)
                 if (strcmp(a->device, device) == 0)
                         return import_format_ip(im, &a->ip);
-        return NULL;
+        return nullptr;
 }
 
 /* Determines each node's address on one link. This machine's own address is taken from its interface. In a
@@ -105,14 +105,14 @@ static void resolve_link_addresses(struct heartbeat_importer *h, struct hb_link 
         bool on_device = here >= 0 && link->address[here];
         for (int n = 0; n < h->node_count && is_first; n++) {
                 const struct ip *ip =
-                        link->address[n] ? NULL : arena_map_get(&h->im->machine.hosts, h->node[n]);
+                        link->address[n] ? nullptr : arena_map_get(&h->im->machine.hosts, h->node[n]);
                 if (!ip)
                         continue;
                 link->address[n] = import_format_ip(h->im, ip);
                 const struct machine_address *network = import_find_local_network(h->im, ip);
                 if (on_device && (!network || strcmp(network->device, link->device) != 0))
                         import_add_remark(
-                                h->im, REMARK_NEEDS_EDIT, link->location, NULL,
+                                h->im, REMARK_NEEDS_EDIT, link->location, nullptr,
                                 "address %s of node %s comes from /etc/hosts and is not on the network of %.50s; "
                                 "replace it with the node's address on that link",
                                 link->address[n], h->node[n], link->device);
@@ -143,7 +143,7 @@ static void convert_serial_links(struct heartbeat_importer *h)
 static void hb_convert_links(struct heartbeat_importer *h)
 {
         struct hb_link_list links = {.importer = h};
-        const struct hb_link *first = NULL;
+        const struct hb_link *first = nullptr;
 
         collect_links(&links);
         for (int i = 0; i < links.count; i++) {
@@ -154,7 +154,7 @@ static void hb_convert_links(struct heartbeat_importer *h)
         if (!first && links.count)
                 first = &links.link[0];
         for (int n = 0; n < h->node_count; n++)
-                h->node_item[n] = import_add_node(h->im, h->node[n], first ? first->address[n] : NULL,
+                h->node_item[n] = import_add_node(h->im, h->node[n], first ? first->address[n] : nullptr,
                                                   h->node_location[n]);
         for (int i = 0; i < links.count; i++) {
                 const struct hb_link *more = &links.link[i];
@@ -162,7 +162,7 @@ static void hb_convert_links(struct heartbeat_importer *h)
                         continue;
                 if (!has_all_node_addresses(h, more)) {
                         import_add_remark(
-                                h->im, REMARK_NOT_IMPORTED, more->location, NULL,
+                                h->im, REMARK_NOT_IMPORTED, more->location, nullptr,
                                 "the link over %.50s is not imported, because the IP addresses of the nodes "
                                 "on that link are unknown; in each node section, append the node's address on "
                                 "that link to the 'address' list, as in address = {10.0.0.1, 192.168.7.1}",
@@ -198,31 +198,31 @@ struct directive *hb_parse_line(struct import *im, struct directive *in, char *l
 {
         size_t count = 0, capacity = strlen(line) / 2 + 1;
         const char **word = arena_alloc(&im->arena, capacity * sizeof(*word));
-        char *save = NULL, *comment = strchr(line, '#');
+        char *save = nullptr, *comment = strchr(line, '#');
 
         if (comment)
                 *comment++ = '\0';
-        for (char *w = strtok_r(line, " \t\r\f", &save); w; w = strtok_r(NULL, " \t\r\f", &save))
+        for (char *w = strtok_r(line, " \t\r\f", &save); w; w = strtok_r(nullptr, " \t\r\f", &save))
                 word[count++] = w;
         if (!count)
-                return NULL;
+                return nullptr;
         struct directive *d = directive_new(im, in, at, count, word);
         while (comment && isspace((unsigned char)*comment))
                 comment++;
-        d->inline_comment = comment && *comment ? comment : NULL;
+        d->inline_comment = comment && *comment ? comment : nullptr;
         return d;
 }
 
 static struct directive *parse_ha_cf(struct import *im, const char *path)
 {
-        struct directive *root = directive_new(im, NULL, (struct input_location){path, 0}, 0, NULL);
+        struct directive *root = directive_new(im, nullptr, (struct input_location){path, 0}, 0, nullptr);
         char *text = import_read_file(im, path), *save = text;
         struct arena_string comment = {.arena = &im->arena};
 
         for (char *line; text && (line = strsep(&save, "\n"));) {
                 root->location.line++;
                 struct directive *d = hb_parse_comment(&comment, line)
-                                              ? NULL
+                                              ? nullptr
                                               : hb_parse_line(im, root, line, root->location);
                 if (d)
                         d->comment = directive_take_comments(&comment);
@@ -254,8 +254,8 @@ static const char *format_time_us(struct import *im, int64_t us)
 
 static void copy_comments(struct import_item *i, const struct directive *d)
 {
-        i->comment = d ? d->comment : NULL;
-        i->inline_comment = d ? d->inline_comment : NULL;
+        i->comment = d ? d->comment : nullptr;
+        i->inline_comment = d ? d->inline_comment : nullptr;
 }
 
 static void convert_timing(struct heartbeat_importer *h, struct import_item *cluster)
@@ -273,14 +273,14 @@ static void convert_timing(struct heartbeat_importer *h, struct import_item *clu
         if (heartbeat > 10 * US_PER_SECOND || heartbeat < 10000) {
                 heartbeat = heartbeat > US_PER_SECOND ? 10 * US_PER_SECOND : 10000;
                 import_add_remark(
-                        im, REMARK_CHANGED, at, NULL,
+                        im, REMARK_CHANGED, at, nullptr,
                         "the value of 'keepalive' was changed to the nearest allowed value, because haven's "
                         "heartbeat interval must be between 10 ms and 10 s");
         }
         if (dead < 3 * heartbeat) {
                 dead = 3 * heartbeat;
                 import_add_remark(
-                        im, REMARK_CHANGED, at, NULL,
+                        im, REMARK_CHANGED, at, nullptr,
                         "deadtime: %s is used instead of the original value, because haven's failure timeout "
                         "must be at least three heartbeat intervals (five are recommended); to get a shorter "
                         "failure timeout, decrease 'keepalive'",
@@ -288,7 +288,7 @@ static void convert_timing(struct heartbeat_importer *h, struct import_item *clu
         }
         if (dead > 300LL * US_PER_SECOND) {
                 dead = 300LL * US_PER_SECOND;
-                import_add_remark(im, REMARK_CHANGED, at, NULL,
+                import_add_remark(im, REMARK_CHANGED, at, nullptr,
                                   "deadtime was reduced to haven's maximum failure timeout of 5 minutes");
         }
         copy_comments(import_set_value(im, cluster, "heartbeat", "%s", format_time_us(im, heartbeat)), alive);
@@ -297,7 +297,7 @@ static void convert_timing(struct heartbeat_importer *h, struct import_item *clu
                 import_set_value(im, cluster, "warn", "%s", format_time_us(im, warn));
         else if (late)
                 import_add_remark(
-                        im, REMARK_NOT_IMPORTED, late->location, NULL,
+                        im, REMARK_NOT_IMPORTED, late->location, nullptr,
                         "warntime is not imported, because its value is not between the values of 'keepalive' and "
                         "'deadtime'; to be warned of delayed heartbeats, set 'warn' in the cluster section to a time in that range");
         if (first)
@@ -307,7 +307,7 @@ static void convert_timing(struct heartbeat_importer *h, struct import_item *clu
                 import_set_value(im, cluster, "port", "%s", directive_word(port, 1));
         if (alive || silent)
                 import_add_remark(
-                        im, REMARK_CHANGED, at, NULL,
+                        im, REMARK_CHANGED, at, nullptr,
                         "keepalive and deadtime became the settings 'heartbeat' (heartbeat interval) and "
                         "'dead' (failure timeout); if you remove both settings, haven's defaults apply and "
                         "failover begins after half a second");
@@ -320,11 +320,11 @@ static void collect_nodes(struct heartbeat_importer *h)
                         char *name = arena_strdup(&h->im->arena, d->word[w]);
                         for (char *c = name; *c; c++)
                                 *c = (char)tolower((unsigned char)*c);
-                        char *save = NULL;
-                        for (name = strtok_r(name, ",", &save); name; name = strtok_r(NULL, ",", &save)) {
+                        char *save = nullptr;
+                        for (name = strtok_r(name, ",", &save); name; name = strtok_r(nullptr, ",", &save)) {
                                 if (h->node_count == NODES_MAX) {
                                         import_add_remark(
-                                                h->im, REMARK_UNSAFE, d->location, NULL,
+                                                h->im, REMARK_UNSAFE, d->location, nullptr,
                                                 "node %.60s is not imported: haven supports at most %d nodes",
                                                 name, NODES_MAX);
                                         continue;
@@ -336,7 +336,7 @@ static void collect_nodes(struct heartbeat_importer *h)
         if (!h->node_count)
                 import_add_remark(
                         h->im, REMARK_NEEDS_EDIT, h->conf->location,
-                        import_add_section(h->im, NULL, "node", "NAME"),
+                        import_add_section(h->im, nullptr, "node", "NAME"),
                         "add the nodes to the new configuration: ha.cf defines no nodes, and haven has no "
                         "equivalent of autojoin");
 }
@@ -349,7 +349,7 @@ static void convert_ping_targets(struct heartbeat_importer *h)
 {
         static const char *const words[] = {"ping", "ping6", "ping_group"};
         struct import *im = h->im;
-        struct import_item *arbiter = NULL;
+        struct import_item *arbiter = nullptr;
         bool ipfail = false;
 
         for (struct directive *d = directive_lookup(h->conf, "respawn"); d; d = directive_lookup_next(d)) {
@@ -359,7 +359,7 @@ static void convert_ping_targets(struct heartbeat_importer *h)
                         continue;
                 }
                 import_add_remark(
-                        im, REMARK_NOT_IMPORTED, d->location, NULL, "respawn %.100s is not imported; %s",
+                        im, REMARK_NOT_IMPORTED, d->location, nullptr, "respawn %.100s is not imported; %s",
                         directive_word(d, 2),
                         program && strcmp(program, "/dopd") == 0
                                 ? "dopd works only with Heartbeat, so use another fence-peer handler in the DRBD configuration"
@@ -373,12 +373,12 @@ static void convert_ping_targets(struct heartbeat_importer *h)
                      d = directive_lookup_next(d))
                         for (size_t w = 1 + (i == 2); w < d->count; w++) {
                                 if (h->node_count % 2)
-                                        import_add_remark(im, REMARK_CHANGED, d->location, NULL,
+                                        import_add_remark(im, REMARK_CHANGED, d->location, nullptr,
                                                           "%s: no arbiter was added, because a cluster of "
                                                           "%d nodes decides by majority%s",
                                                           words[i], h->node_count, gives_away);
                                 else if (!arbiter) {
-                                        arbiter = import_add_section(im, NULL, "arbiter", "ping");
+                                        arbiter = import_add_section(im, nullptr, "arbiter", "ping");
                                         arbiter->comment = d->comment;
                                         import_add_remark(
                                                 im, REMARK_CHANGED, d->location, arbiter,
@@ -413,7 +413,7 @@ static void convert_watchdog_and_failback(struct heartbeat_importer *h)
 
         h->failback = stays ? "manual" : "auto";
         if (watchdog) {
-                struct import_item *w = import_add_section(h->im, NULL, "watchdog", NULL);
+                struct import_item *w = import_add_section(h->im, nullptr, "watchdog", nullptr);
                 if (strcmp(directive_word(watchdog, 1), "/dev/watchdog") != 0)
                         import_set_value(h->im, w, "device", "%s", directive_word(watchdog, 1));
         }
@@ -429,7 +429,7 @@ static void report_unimported_fencing(struct heartbeat_importer *h)
                      stonith = per_host || strcmp(word, "stonith") == 0;
                 if (stonith)
                         import_add_remark(
-                                h->im, REMARK_UNSAFE, d->location, NULL,
+                                h->im, REMARK_UNSAFE, d->location, nullptr,
                                 "%s: the plug-in %.60s is not imported, so failed nodes are no longer fenced; "
                                 "write a 'fence' section with an "
                                 "agent of the package fence-agents, and %s",
@@ -438,7 +438,7 @@ static void report_unimported_fencing(struct heartbeat_importer *h)
                                                    : "set 'exclusive = data' in the groups");
                 else if (strcmp(word, "quorum_server") == 0)
                         import_add_remark(
-                                h->im, REMARK_UNSAFE, d->location, NULL,
+                                h->im, REMARK_UNSAFE, d->location, nullptr,
                                 "quorum_server is not imported, so a network partition can cause a group to run "
                                 "on both sides (split brain); use 'arbiter witness'");
                 else
@@ -448,34 +448,34 @@ static void report_unimported_fencing(struct heartbeat_importer *h)
 }
 
 static const struct skip_reason skip_reasons[] = {
-        {"logfile", NULL},
-        {"logfacility", NULL},
-        {"debugfile", NULL},
-        {"debug", NULL},
-        {"use_logd", NULL},
-        {"apiauth", NULL},
-        {"hopfudge", NULL},
-        {"deadping", NULL},
-        {"compression", NULL},
-        {"compression_threshold", NULL},
-        {"coredumps", NULL},
-        {"realtime", NULL},
-        {"rtprio", NULL},
-        {"msgfmt", NULL},
-        {"hbgenmethod", NULL},
-        {"uuidfrom", NULL},
-        {"log_badpack", NULL},
-        {"syslogmsgfmt", NULL},
-        {"conn_logd_time", NULL},
-        {"memreserve", NULL},
-        {"traditional_compression", NULL},
+        {"logfile", nullptr},
+        {"logfacility", nullptr},
+        {"debugfile", nullptr},
+        {"debug", nullptr},
+        {"use_logd", nullptr},
+        {"apiauth", nullptr},
+        {"hopfudge", nullptr},
+        {"deadping", nullptr},
+        {"compression", nullptr},
+        {"compression_threshold", nullptr},
+        {"coredumps", nullptr},
+        {"realtime", nullptr},
+        {"rtprio", nullptr},
+        {"msgfmt", nullptr},
+        {"hbgenmethod", nullptr},
+        {"uuidfrom", nullptr},
+        {"log_badpack", nullptr},
+        {"syslogmsgfmt", nullptr},
+        {"conn_logd_time", nullptr},
+        {"memreserve", nullptr},
+        {"traditional_compression", nullptr},
         {"autojoin", "nodes cannot join automatically, because haven requires every node to be listed in the "
                      "configuration; add nodes with 'haven invite' and 'haven join'"},
         {"failfast",
          "define the program as a 'process' in a group with 'everywhere = yes'; if the program fails, haven "
          "restarts the program but does not reboot the node"},
         {"use_apphbd", "to monitor a program, add a 'check' section to a group or to a node"},
-        {NULL, NULL},
+        {nullptr, nullptr},
 };
 
 void import_heartbeat(struct import *im, int count, char *const *word)
@@ -489,7 +489,7 @@ void import_heartbeat(struct import *im, int count, char *const *word)
                 return;
         struct directive *name = directive_lookup(h.conf, "cluster"), *crm = directive_lookup(h.conf, "crm");
         struct import_item *cluster =
-                import_add_section(im, NULL, "cluster",
+                import_add_section(im, nullptr, "cluster",
                                    import_unique_name(im, "cluster", name ? directive_word(name, 1) : "ha"));
         crm = crm ? crm : directive_lookup(h.conf, "pacemaker");
         convert_timing(&h, cluster);
@@ -500,13 +500,13 @@ void import_heartbeat(struct import *im, int count, char *const *word)
         report_unimported_fencing(&h);
         if (crm && !is_false_value(directive_word(crm, 1)))
                 import_add_remark(
-                        im, REMARK_UNSAFE, crm->location, NULL,
+                        im, REMARK_UNSAFE, crm->location, nullptr,
                         "no resources were imported, because Pacemaker manages them and haresources is not used; "
                         "run 'haven import pacemaker'");
         else
                 hb_convert_haresources(&h, arena_format(&im->arena, "%s/haresources", directory));
         import_add_remark(
-                im, REMARK_CHANGED, (struct input_location){keys, 0}, NULL,
+                im, REMARK_CHANGED, (struct input_location){keys, 0}, nullptr,
                 "haven encrypts and authenticates heartbeats with its own key; run 'haven keygen', and copy /etc/haven/key to all nodes");
         directive_report_unused(im, h.conf, skip_reasons);
 }

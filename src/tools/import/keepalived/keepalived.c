@@ -111,7 +111,7 @@ static void read_node_config(struct keepalived_importer *k, const char *word)
  * file. */
 static const char *find_node_address(struct keepalived_importer *k, int node)
 {
-        const char *from = NULL;
+        const char *from = nullptr;
 
         for (const struct ka_instance *i = k->instance; i; i = i->next)
                 for (int other = 0; other < k->node_count; other++) {
@@ -137,7 +137,7 @@ static void add_node_sections(struct keepalived_importer *k)
                                                   (struct input_location){k->node[n].path, 0});
         if (k->node_count == 1)
                 import_add_remark(
-                        k->im, REMARK_CHANGED, (struct input_location){k->node[0].path, 0}, NULL,
+                        k->im, REMARK_CHANGED, (struct input_location){k->node[0].path, 0}, nullptr,
                         "only one node was imported; to import all nodes, repeat the import with the "
                         "keepalived.conf of every node, as in web1=FILE web2=FILE");
 }
@@ -171,12 +171,13 @@ static void warn_changed_advert_intervals(struct keepalived_importer *k, int64_t
                                 ka_find_setting(k, n, i->block[n], "version", "vrrp_version"), 2);
                         if (i->block[n] && ka_parse_time_us(d, US_PER_SECOND) > heartbeat)
                                 import_add_remark(
-                                        k->im, REMARK_CHANGED, d ? d->location : i->block[n]->location, NULL,
+                                        k->im, REMARK_CHANGED, d ? d->location : i->block[n]->location,
+                                        nullptr,
                                         "advert_int differs between the instances, but haven has one heartbeat interval for all "
                                         "groups and uses the shortest; this instance therefore fails over sooner than before");
                         if (d && version != 3 && ka_parse_time_us(d, US_PER_SECOND) % US_PER_SECOND)
                                 import_add_remark(
-                                        k->im, REMARK_CHANGED, d->location, NULL,
+                                        k->im, REMARK_CHANGED, d->location, nullptr,
                                         "advert_int: with VRRP version 2, keepalived rounds this value to whole seconds, whereas "
                                         "haven uses it as written; to keep the previous timing, adjust 'heartbeat' and 'dead' in the "
                                         "cluster section");
@@ -186,7 +187,7 @@ static void warn_changed_advert_intervals(struct keepalived_importer *k, int64_t
 static void convert_timing(struct keepalived_importer *k, struct import_item *cluster)
 {
         int64_t heartbeat_us = INT64_MAX, dead = 0;
-        struct directive *directive = NULL;
+        struct directive *directive = nullptr;
 
         for (const struct ka_instance *i = k->instance; i; i = i->next)
                 for (int n = 0; n < k->node_count; n++) {
@@ -202,7 +203,7 @@ static void convert_timing(struct keepalived_importer *k, struct import_item *cl
                 return;
         warn_changed_advert_intervals(k, heartbeat_us);
         if (heartbeat_us > 10 * US_PER_SECOND) {
-                import_add_remark(k->im, REMARK_CHANGED, directive->location, NULL,
+                import_add_remark(k->im, REMARK_CHANGED, directive->location, nullptr,
                                   "advert_int was reduced to haven's maximum heartbeat interval of 10 s");
                 heartbeat_us = 10 * US_PER_SECOND;
         }
@@ -244,36 +245,36 @@ static struct directive *find_mail_recipients(struct keepalived_importer *k, con
                 return to;
         directive_mark_all_used(to);
         import_add_remark(
-                k->im, REMARK_NOT_IMPORTED, to->location, NULL,
+                k->im, REMARK_NOT_IMPORTED, to->location, nullptr,
                 "notification_email: keepalived sends no mail with this file, because %s is not set, so haven sends "
                 "none either; to get mail, add an 'alert mail' section",
                 has_server ? "smtp_alert" : "smtp_server");
-        return NULL;
+        return nullptr;
 }
 
 static void convert_mail_alerts(struct keepalived_importer *k)
 {
         struct import *im = k->im;
-        struct import_item *alert = NULL;
+        struct import_item *alert = nullptr;
         struct arena_map listed = {.arena = &im->arena};
 
         for (int n = 0; n < k->node_count; n++) {
                 struct directive *global = k->node[n].global, *to = find_mail_recipients(k, &k->node[n]);
                 struct directive *from = directive_lookup(global, "notification_email_from"),
                                  *server = directive_lookup(global, "smtp_server");
-                for (struct directive *d = to ? to->first : NULL; d; d = d->next) {
+                for (struct directive *d = to ? to->first : nullptr; d; d = d->next) {
                         const char *address = directive_word(d, 0);
                         d->used = true;
                         if (is_sample_mail_address(address)) {
                                 import_add_remark(
-                                        im, REMARK_NOT_IMPORTED, d->location, NULL,
+                                        im, REMARK_NOT_IMPORTED, d->location, nullptr,
                                         "mail address %s is not imported, because it is a placeholder from "
                                         "keepalived's sample configuration",
                                         address);
                                 continue;
                         }
                         if (!alert) {
-                                alert = import_add_section(im, NULL, "alert", "mail");
+                                alert = import_add_section(im, nullptr, "alert", "mail");
                                 alert->comment = to->comment;
                                 import_add_remark(
                                         im, REMARK_CHANGED, to->location, alert,
@@ -301,63 +302,63 @@ static void convert_mail_alerts(struct keepalived_importer *k)
         "haven synchronizes IPVS connections only for its own load balancer, and the file has no virtual_server; no action is needed unless another program manages IPVS"
 
 static const struct skip_reason skip_reasons[] = {
-        {"smtp_connect_timeout", NULL},
+        {"smtp_connect_timeout", nullptr},
         {"smtp_alert",
          "'alert mail' applies to all groups; to get mail about only some groups, list those groups in the "
          "'for' setting of the alert section"},
         {"smtp_helo_name", "haven's SMTP greeting contains the host name of the node that sends the mail"},
-        {"router_id", NULL},
+        {"router_id", nullptr},
         {"authentication",
          "haven encrypts and authenticates heartbeats with its own key; run 'haven keygen', and copy /etc/haven/key to all nodes"},
         {"use_vmac", "no virtual IP of this instance is on the instance's interface"},
-        {"vmac_xmit_base", NULL},
-        {"virtual_router_id", NULL},
-        {"state", NULL},
-        {"script_user", NULL},
+        {"vmac_xmit_base", nullptr},
+        {"virtual_router_id", nullptr},
+        {"state", nullptr},
+        {"script_user", nullptr},
         {"enable_script_security",
          "keepalived refused to run a script as root if another user could modify it, but haven does not test this; make sure that only root can write to the scripts and their directories"},
-        {"vrrp_skip_check_adv_addr", NULL},
-        {"vrrp_strict", NULL},
-        {"strict_mode", NULL},
-        {"vrrp_garp_interval", NULL},
-        {"vrrp_gna_interval", NULL},
+        {"vrrp_skip_check_adv_addr", nullptr},
+        {"vrrp_strict", nullptr},
+        {"strict_mode", nullptr},
+        {"vrrp_garp_interval", nullptr},
+        {"vrrp_gna_interval", nullptr},
         /* The garp_master_refresh keywords are normally imported. These entries apply only if there is no
          * virtual IP to announce. */
-        {"vrrp_garp_master_refresh", NULL},
-        {"vrrp_garp_master_refresh_repeat", NULL},
-        {"garp_master_refresh", NULL},
-        {"garp_master_delay", NULL},
-        {"garp_master_repeat", NULL},
-        {"garp_lower_prio_repeat", NULL},
-        {"vrrp_garp_master_delay", NULL},
-        {"vrrp_garp_master_repeat", NULL},
+        {"vrrp_garp_master_refresh", nullptr},
+        {"vrrp_garp_master_refresh_repeat", nullptr},
+        {"garp_master_refresh", nullptr},
+        {"garp_master_delay", nullptr},
+        {"garp_master_repeat", nullptr},
+        {"garp_lower_prio_repeat", nullptr},
+        {"vrrp_garp_master_delay", nullptr},
+        {"vrrp_garp_master_repeat", nullptr},
         {"vrrp_iptables", "this option is not needed: it affects only the firewall rules for "
                           "keepalived's no_accept mode, and haven does not support that mode"},
         {"vrrp_mcast_group4",
          "haven sends heartbeats by unicast; to use a multicast group, set 'multicast' in each node section"},
-        {"vrrp_version", NULL},
-        {"version", NULL},
-        {"accept", NULL},
+        {"vrrp_version", nullptr},
+        {"version", nullptr},
+        {"accept", nullptr},
         {"no_accept", "with haven, the active node always accepts packets addressed to the virtual IP; use "
                       "nftables to block them"},
-        {"debug", NULL},
-        {"sync_group_tracking_weight", NULL},
-        {"global_tracking", NULL},
+        {"debug", nullptr},
+        {"sync_group_tracking_weight", nullptr},
+        {"global_tracking", nullptr},
         {"no_checker_emails",
          "'alert mail' also reports real servers; to report only some events, list them in the 'on' setting of that section"},
         {"dont_track_primary", "haven always moves a virtual IP away from an interface that has no carrier"},
         {"lvs_sync_daemon", NO_DIRECTOR_MESSAGE},
         {"lvs_sync_daemon_interface", NO_DIRECTOR_MESSAGE},
-        {"linkbeat_use_polling", NULL},
-        {"preempt", NULL},
-        {"nat_mask", NULL},
-        {"ip_family", NULL},
-        {"ha_suspend", NULL},
-        {"warmup", NULL},
-        {"snmp_name", NULL},
-        {"delay", NULL},
-        {"helo_name", NULL},
-        {"garp_master_refresh_repeat", NULL},
+        {"linkbeat_use_polling", nullptr},
+        {"preempt", nullptr},
+        {"nat_mask", nullptr},
+        {"ip_family", nullptr},
+        {"ha_suspend", nullptr},
+        {"warmup", nullptr},
+        {"snmp_name", nullptr},
+        {"delay", nullptr},
+        {"helo_name", nullptr},
+        {"garp_master_refresh_repeat", nullptr},
         {"alpha", "haven assumes at startup that a real server is up, and sends it connections until a "
                   "health check fails; notify_up therefore does not run at startup"},
         {"omega",
@@ -369,7 +370,7 @@ static const struct skip_reason skip_reasons[] = {
         {"BFD_CHECK", "haven does not support BFD; use a 'check icmp' with a short interval instead"},
         {"FILE_CHECK", "haven cannot control a real server through a file; use 'haven drain' and 'haven "
                        "undrain' to disable and enable a real server manually"},
-        {"linkbeat_interfaces", NULL},
+        {"linkbeat_interfaces", nullptr},
         {"static_routes", "haven does not manage static routes; put static routes in the system's network "
                           "configuration"},
         {"static_ipaddress", "haven does not manage static addresses; put static addresses in the system's "
@@ -399,22 +400,22 @@ static const struct skip_reason skip_reasons[] = {
         {"track_bfd",
          "haven does not support BFD; for fast failure detection, decrease the heartbeat interval (setting "
          "'heartbeat') and the failure timeout (setting 'dead')"},
-        {"vrrp_priority", NULL},
-        {"checker_priority", NULL},
-        {"vrrp_rt_priority", NULL},
-        {"process_names", NULL},
-        {"max_auto_priority", NULL},
-        {"dynamic_interfaces", NULL},
-        {"default_interface", NULL},
+        {"vrrp_priority", nullptr},
+        {"checker_priority", nullptr},
+        {"vrrp_rt_priority", nullptr},
+        {"process_names", nullptr},
+        {"max_auto_priority", nullptr},
+        {"dynamic_interfaces", nullptr},
+        {"default_interface", nullptr},
         {"SSL", "set 'certificate', 'key' and 'ca' in each 'check http' section instead"},
-        {NULL, NULL},
+        {nullptr, nullptr},
 };
 
 void import_keepalived(struct import *im, int count, char *const *word)
 {
         struct keepalived_importer k = {.im = im, .group_by_vip.arena = &im->arena};
         k.group_tail = &k.group;
-        struct import_item *cluster = import_add_section(im, NULL, "cluster", "ha");
+        struct import_item *cluster = import_add_section(im, nullptr, "cluster", "ha");
 
         for (int i = 0; i < count && !im->failed; i++)
                 read_node_config(&k, word[i]);
@@ -434,7 +435,7 @@ void import_keepalived(struct import *im, int count, char *const *word)
         convert_mail_alerts(&k);
         if (!k.group)
                 import_add_remark(
-                        im, REMARK_NEEDS_EDIT, (struct input_location){k.node[0].path, 0}, NULL,
+                        im, REMARK_NEEDS_EDIT, (struct input_location){k.node[0].path, 0}, nullptr,
                         "add a group to the new configuration: nothing was imported, because the file has no "
                         "vrrp_instance and no virtual_server");
         for (int n = 0; n < k.node_count; n++)

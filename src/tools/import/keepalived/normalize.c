@@ -23,7 +23,7 @@ static const struct {
         const char *blocks;
         const char *keywords;
 } keywords_with_parameter[] = {
-        {NULL, "vrrp_script,vrrp_track_process,virtual_server,virtual_server_group"},
+        {nullptr, "vrrp_script,vrrp_track_process,virtual_server,virtual_server_group"},
         {"global_defs",
          "smtp_connect_timeout,vrrp_version,vrrp_mcast_group4,vrrp_mcast_group6,vrrp_garp_master_delay,"
          "vrrp_garp_master_repeat,vrrp_garp_master_refresh,vrrp_garp_master_refresh_repeat,vrrp_garp_interval,"
@@ -71,7 +71,7 @@ static bool ka_report_missing_parameter(struct import *im, const struct directiv
         if (d->count != 1 || !requires_parameter(d))
                 return false;
         import_add_remark(
-                im, REMARK_NEEDS_EDIT, d->location, NULL,
+                im, REMARK_NEEDS_EDIT, d->location, nullptr,
                 FATAL_MESSAGE_PREFIX "%s has no %s; complete line %d of %.200s and repeat the import",
                 d->word[0], d->is_block ? "name or address" : "value", d->location.line, d->location.file);
         return true;
@@ -81,7 +81,7 @@ static const struct directive *first_block_entry(const struct directive *instanc
 {
         const struct directive *block = directive_peek(instance, list);
 
-        return block ? block->first : NULL;
+        return block ? block->first : nullptr;
 }
 
 static const char *peek_directive_value(const struct directive *in, const char *keyword)
@@ -125,23 +125,23 @@ static const char *find_fatal_error(struct keepalived_importer *k, const struct 
              ka_parse_int(version ? version : directive_peek(k->node[node].global, "vrrp_version"), 2) == 3))
                 return "has no virtual IP, which vrrp_strict and VRRP version 3 require";
         if (is_unicast)
-                return NULL;
+                return nullptr;
         if (arena_map_get(keys, key))
                 return "has the same virtual_router_id and interface as another instance";
         arena_map_put(keys, key, i->block[node]);
-        return NULL;
+        return nullptr;
 }
 
 void ka_report_invalid_instances(struct keepalived_importer *k)
 {
         for (int n = 0; n < k->node_count; n++) {
                 struct arena_map keys = {.arena = &k->im->arena};
-                const char *error = NULL; /* Like keepalived, stop at the first error. */
+                const char *error = nullptr; /* Like keepalived, stop at the first error. */
                 for (const struct ka_instance *i = k->instance; i && !error; i = i->next) {
-                        error = i->block[n] ? find_fatal_error(k, i, n, &keys) : NULL;
+                        error = i->block[n] ? find_fatal_error(k, i, n, &keys) : nullptr;
                         if (error)
                                 import_add_remark(
-                                        k->im, REMARK_CHANGED, i->block[n]->location, NULL,
+                                        k->im, REMARK_CHANGED, i->block[n]->location, nullptr,
                                         FATAL_MESSAGE_PREFIX
                                         "vrrp_instance %.100s %s. The instance was imported nevertheless; "
                                         "verify that this file is the one that the node uses",
@@ -182,7 +182,7 @@ static void remove_ignored_directives(struct directive *in)
 {
         struct directive **at = &in->first;
 
-        in->last = NULL;
+        in->last = nullptr;
         while (*at)
                 if ((*at)->count == 0 && (*at)->used) {
                         *at = (*at)->next;
@@ -231,7 +231,7 @@ static void drop_duplicate_directives(struct import *im, struct directive *in)
                 } else if (last_wins || (before && text_list_contains(FIRST_WINS_KEYWORDS ",digest", key))) {
                         struct directive *loser = last_wins ? before : d;
                         import_add_remark(
-                                im, REMARK_NOT_IMPORTED, loser->location, NULL,
+                                im, REMARK_NOT_IMPORTED, loser->location, nullptr,
                                 "%s is set more than once; keepalived uses the %s value, and so does the new configuration",
                                 directive_word(loser, 0), last_wins ? "last" : "first");
                         mark_ignored(loser);
@@ -254,7 +254,7 @@ static void drop_mixed_family_addresses(struct import *im, struct directive *add
                 if (ip.family == family)
                         continue;
                 import_add_remark(
-                        im, REMARK_NOT_IMPORTED, d->location, NULL,
+                        im, REMARK_NOT_IMPORTED, d->location, nullptr,
                         "keepalived 2 ignores this address, because one virtual_ipaddress block cannot mix IPv4 and "
                         "IPv6; if you want the address, add an 'address' section for it to the group");
                 mark_ignored(d);
@@ -279,14 +279,14 @@ static void drop_script_if_account_invalid(struct import *im, struct directive *
         if (!is_possible_account_name(d->word[2]) ||
             (d->count > 3 && !is_possible_account_name(d->word[3]))) {
                 import_add_remark(
-                        im, REMARK_NOT_IMPORTED, d->location, NULL,
+                        im, REMARK_NOT_IMPORTED, d->location, nullptr,
                         "%s: keepalived never runs this script, because it takes the unquoted words after the program for a "
                         "user and a group; to import the script, put quotes around the whole command and repeat the import",
                         d->word[0]);
                 mark_ignored(d);
         } else if (!getpwnam(d->word[2]) || (d->count > 3 && !getgrnam(d->word[3]))) {
                 import_add_remark(
-                        im, REMARK_CHANGED, d->location, NULL,
+                        im, REMARK_CHANGED, d->location, nullptr,
                         "the unquoted words after the program name an account (%.40s%s%.40s) that does not exist on this "
                         "machine. Neither keepalived nor haven runs the script on a node without that account; if the words "
                         "are arguments, put quotes around the whole command and repeat the import",
@@ -303,7 +303,7 @@ static void drop_unquoted_arguments(struct import *im, struct directive *d)
 
         if (d->count > 2 && text_list_contains("script,misc_path", keyword)) {
                 import_add_remark(
-                        im, REMARK_NOT_IMPORTED, d->location, NULL,
+                        im, REMARK_NOT_IMPORTED, d->location, nullptr,
                         "%s: keepalived passes no arguments that are outside the quotes, and neither does the new "
                         "configuration; if the program needs these arguments, add them to the check's 'command'",
                         keyword);
@@ -319,7 +319,7 @@ static void drop_misnamed_block(struct import *im, struct directive *d)
             !text_list_contains("vrrp_instance,vrrp_sync_group", directive_word(d, 0)))
                 return;
         import_add_remark(
-                im, REMARK_NEEDS_EDIT, d->location, NULL,
+                im, REMARK_NEEDS_EDIT, d->location, nullptr,
                 "keepalived ignores a %s whose name is not exactly one word, so the block is not imported; correct "
                 "the name in line %d of %.200s, or remove the block, and repeat the import",
                 d->word[0], d->location.line, d->location.file);
@@ -336,7 +336,7 @@ static void drop_invalid_routes(struct import *im, struct directive *routes)
                             ip_parse_prefix(d->word[w], &ip, &bits) == 0)
                                 continue;
                         import_add_remark(
-                                im, REMARK_NOT_IMPORTED, d->location, NULL,
+                                im, REMARK_NOT_IMPORTED, d->location, nullptr,
                                 "keepalived ignores this line, because %.60s is not a valid network; to import the line, "
                                 "correct it and repeat the import",
                                 d->word[w]);
@@ -354,7 +354,7 @@ static void drop_invalid_number(struct import *im, struct directive *d)
         if ((is_priority && (ka_parse_int(d, 1) < 1 || ka_parse_int(d, 1) > VRRP_OWNER_PRIORITY)) ||
             (is_timing && ka_parse_time_us(d, 1) == 0)) {
                 import_add_remark(
-                        im, REMARK_NOT_IMPORTED, d->location, NULL,
+                        im, REMARK_NOT_IMPORTED, d->location, nullptr,
                         "%s %.20s is out of range; keepalived uses the default instead, and so does the new configuration",
                         keyword, directive_word(d, 1));
                 mark_ignored(d);
@@ -369,7 +369,7 @@ static void drop_invalid_digest(struct import *im, struct directive *d)
             (strlen(digest) == 32 && strspn(digest, "0123456789abcdefABCDEF") == 32))
                 return;
         import_add_remark(
-                im, REMARK_NOT_IMPORTED, d->location, NULL,
+                im, REMARK_NOT_IMPORTED, d->location, nullptr,
                 "keepalived ignores this line, because an MD5 sum has 32 hexadecimal digits; the new check ignores it too");
         mark_ignored(d);
 }
@@ -380,7 +380,7 @@ static void drop_misplaced_retry(struct import *im, struct directive *d)
             text_list_contains("HTTP_GET,SSL_GET", directive_word(d->parent, 0)))
                 return;
         import_add_remark(
-                im, REMARK_NOT_IMPORTED, d->location, NULL,
+                im, REMARK_NOT_IMPORTED, d->location, nullptr,
                 "nb_get_retry: keepalived ignores this keyword outside HTTP_GET and SSL_GET, and so does the new "
                 "configuration; to allow more retries, increase 'fall' in the check");
         mark_ignored(d);
@@ -396,7 +396,7 @@ static void drop_empty_script(struct import *im, struct directive *d)
                 if (strcmp(directive_word(line, 0), keyword) == 0 && line->count > 1)
                         return;
         import_add_remark(
-                im, REMARK_NOT_IMPORTED, d->location, NULL,
+                im, REMARK_NOT_IMPORTED, d->location, nullptr,
                 "%s%s%.100s has no '%s' line for this node, so keepalived ignores it and it is not imported",
                 d->word[0], d->count > 1 ? " " : "", directive_word(d, 1), keyword);
         mark_ignored(d);

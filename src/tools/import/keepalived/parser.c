@@ -57,7 +57,7 @@ static void write_expanded_text(struct ka_parser *parser, const char *text, int 
 {
         while (*text && parser->expanded < EXPANDED_SIZE_MAX) {
                 bool braced = text[0] == '$' && text[1] == '{';
-                const char *name = text + 1 + braced, *value = NULL;
+                const char *name = text + 1 + braced, *value = nullptr;
                 size_t n = text[0] == '$' ? 0 : strcspn(text, "$");
                 if (n) {
                         parser->expanded += n;
@@ -81,7 +81,7 @@ static void write_expanded_text(struct ka_parser *parser, const char *text, int 
 
 static char *expand_parameters(struct ka_parser *parser, char *line, struct input_location at)
 {
-        char *text = NULL;
+        char *text = nullptr;
         size_t size;
 
         if (!strchr(line, '$') || !parser->parameters.count)
@@ -119,7 +119,7 @@ static char unescape_number(const char **at, size_t digits, int base)
         unsigned value = 0;
 
         for (size_t i = 0; i < digits; i++)
-                value = value * (unsigned)base + (unsigned)strtol((char[]){(*at)[i], '\0'}, NULL, base);
+                value = value * (unsigned)base + (unsigned)strtol((char[]){(*at)[i], '\0'}, nullptr, base);
         *at += digits - 1;
         return (char)value;
 }
@@ -152,7 +152,7 @@ static char *next_word(struct ka_parser *parser, const char **at, bool *ret_quot
         while (isspace((unsigned char)*c))
                 c++;
         *ret_quoted = false;
-        const char *template = text_starts_with(c, "{{") ? strstr(c, "}}") : NULL;
+        const char *template = text_starts_with(c, "{{") ? strstr(c, "}}") : nullptr;
         /* Treat a leftover template placeholder, such as Ansible's "{{ name }}", as one word instead of as
          * braces. */
         if (template) {
@@ -179,7 +179,7 @@ static char *next_word(struct ka_parser *parser, const char **at, bool *ret_quot
                 }
         }
         if (c == *at + strspn(*at, " \t\f\v\r") && !*c)
-                return NULL;
+                return nullptr;
         *at = c;
         return arena_strndup(&parser->im->arena, parser->word_buffer, (size_t)(to - parser->word_buffer));
 }
@@ -209,11 +209,11 @@ static void process_include(struct ka_parser *parser, const struct directive *d,
                                     INCLUDE_DEPTH_MAX);
                 return;
         }
-        if (glob(pattern, GLOB_BRACE, NULL, &found) != 0) {
+        if (glob(pattern, GLOB_BRACE, nullptr, &found) != 0) {
                 import_add_remark(
                         parser->im,
                         is_optional_include(parser, pattern) ? REMARK_NOT_IMPORTED : REMARK_NEEDS_EDIT, at,
-                        NULL,
+                        nullptr,
                         "%.40s %.200s: no such file on this machine; copy the included file from the "
                         "keepalived node to this machine and repeat the import",
                         directive_word(d, 0), pattern);
@@ -224,7 +224,7 @@ static void process_include(struct ka_parser *parser, const struct directive *d,
          * a copy from another node, whereas the included file is this machine's own. */
         if (pattern[0] == '/' && strncmp(pattern, at.file, top) != 0)
                 import_add_remark(
-                        parser->im, REMARK_CHANGED, at, NULL,
+                        parser->im, REMARK_CHANGED, at, nullptr,
                         "%.40s %.200s was read from this machine; verify that the included files are the same "
                         "as those on the keepalived node",
                         directive_word(d, 0), pattern);
@@ -245,7 +245,7 @@ static void open_block(struct ka_parser *parser, struct directive *d, struct inp
         if (!d) { /* A brace on its own line belongs to the previous line. */
                 d = parser->current_block->last;
                 if (!d || d->is_block)
-                        d = directive_new(parser->im, parser->current_block, at, 0, NULL);
+                        d = directive_new(parser->im, parser->current_block, at, 0, nullptr);
         }
         d->is_block = true;
         parser->current_block = d;
@@ -258,7 +258,7 @@ static void close_block(struct ka_parser *parser, struct input_location at)
                 parser->current_block = parser->current_block->parent;
                 parser->depth--;
         } else {
-                import_add_remark(parser->im, REMARK_NOT_IMPORTED, at, NULL, "unmatched closing brace");
+                import_add_remark(parser->im, REMARK_NOT_IMPORTED, at, nullptr, "unmatched closing brace");
         }
 }
 
@@ -285,7 +285,7 @@ static void grow_word_buffers(struct ka_parser *parser, size_t size)
 static void parse_directives(struct ka_parser *parser, const char *line, struct input_location at,
                              const char *inline_comment)
 {
-        struct directive *d = NULL;
+        struct directive *d = nullptr;
         const char *next;
         size_t count = 0;
         bool quoted;
@@ -299,7 +299,7 @@ static void parse_directives(struct ka_parser *parser, const char *line, struct 
                 if (count)
                         d = add_directive(parser, at, count);
                 if (*next == '{')
-                        open_block(parser, count ? d : NULL, at);
+                        open_block(parser, count ? d : nullptr, at);
                 else
                         close_block(parser, at);
                 count = 0;
@@ -325,12 +325,12 @@ static char *apply_node_condition(const struct ka_parser *parser, char *line)
         char *id = line + 1 + other;
         size_t n = strcspn(id, " \t");
         bool is_it = strlen(parser->id) == n && strncmp(parser->id, id, n) == 0;
-        return is_it != other ? id + n : NULL;
+        return is_it != other ? id + n : nullptr;
 }
 
 static void parse_line(struct ka_parser *parser, char *line, struct input_location at)
 {
-        char *comment, *inline_comment = NULL;
+        char *comment, *inline_comment = nullptr;
 
         if (!(line = apply_node_condition(parser, line)))
                 return;
@@ -356,13 +356,13 @@ static void parse_line(struct ka_parser *parser, char *line, struct input_locati
         if (text_starts_with(line + strspn(line, " \t"), "~SEQ") ||
             text_starts_with(line + strspn(line, " \t"), "~LST")) {
                 import_add_remark(
-                        parser->im, REMARK_UNSAFE, at, NULL,
+                        parser->im, REMARK_UNSAFE, at, nullptr,
                         "lines with ~SEQ or ~LST are not imported, so any virtual IPs or servers that they "
                         "define are missing; expand those lines by hand and repeat the import");
                 return;
         }
         parse_directives(parser, expand_parameters(parser, line, at), at,
-                         inline_comment && *inline_comment ? inline_comment : NULL);
+                         inline_comment && *inline_comment ? inline_comment : nullptr);
 }
 
 static void parse_file(struct ka_parser *parser, const char *path)
@@ -388,7 +388,7 @@ struct directive *keepalived_parse_config(struct import *im, const char *path, c
 {
         struct ka_parser parser = {
                 .im = im, .id = id, .parameters.arena = &im->arena, .comment.arena = &im->arena};
-        struct directive *root = directive_new(im, NULL, (struct input_location){path, 0}, 0, NULL);
+        struct directive *root = directive_new(im, nullptr, (struct input_location){path, 0}, 0, nullptr);
 
         parser.current_block = root;
         grow_word_buffers(&parser, 256);
@@ -397,8 +397,8 @@ struct directive *keepalived_parse_config(struct import *im, const char *path, c
         free(parser.word);
         if (parser.current_block != root && !im->failed)
                 import_add_remark(
-                        im, REMARK_CHANGED, parser.current_block->location, NULL,
+                        im, REMARK_CHANGED, parser.current_block->location, nullptr,
                         "this block has no closing brace; the importer assumes that the block ends at the end "
                         "of the file");
-        return im->failed ? NULL : root;
+        return im->failed ? nullptr : root;
 }

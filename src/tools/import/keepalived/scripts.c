@@ -19,7 +19,7 @@ static const char *next_word(struct import *im, const char **at)
         char quote = 0;
 
         if (!*c)
-                return NULL;
+                return nullptr;
         for (; *c && (quote || !strchr(" \t\n", *c)); c++)
                 if (quote ? *c == quote : *c == '"' || *c == '\'')
                         quote = quote ? 0 : *c;
@@ -48,7 +48,7 @@ const char *ka_convert_command(struct keepalived_importer *k, const char *text, 
 
         if (word && word[0] != '<' && is_shell_syntax(word))
                 import_add_remark(
-                        im, REMARK_CHANGED, at, NULL,
+                        im, REMARK_CHANGED, at, nullptr,
                         "this command begins with shell syntax; keepalived 1 ran such commands, but keepalived 2 "
                         "does not. haven runs the command with a shell; remove it from the new configuration if it should not run");
         if (!word || is_shell_syntax(word))
@@ -61,7 +61,7 @@ const char *ka_convert_command(struct keepalived_importer *k, const char *text, 
         }
         if (special)
                 import_add_remark(
-                        im, REMARK_CHANGED, at, NULL,
+                        im, REMARK_CHANGED, at, nullptr,
                         "shell operators in this command are passed as ordinary arguments, as in keepalived "
                         "2; if a shell should interpret the operators, run the command with /bin/sh -c '...'");
         return command.text;
@@ -206,7 +206,7 @@ static void append_notify_commands(struct keepalived_importer *k, int node, stru
                              strcmp(kind, "GROUP") == 0 ? "0" : "\"$4\"");
         script->single_command = alone && !script->text.text && runs_as_root(k, node, always)
                                          ? build_notify_command(k, node, always, "")
-                                         : NULL;
+                                         : nullptr;
         script->location = always->location;
         arena_string_append(&script->text, "%s; ", build_notify_command(k, node, always, arguments));
 }
@@ -235,7 +235,7 @@ static struct route_spec parse_route(struct keepalived_importer *k, const struct
                 }
                 if (strcmp(message, "or") == 0)
                         import_add_remark(
-                                k->im, REMARK_NEEDS_EDIT, d->location, NULL,
+                                k->im, REMARK_NEEDS_EDIT, d->location, nullptr,
                                 "ip(8) does not accept 'or' in a route; rewrite the route in the group's "
                                 "script with 'nexthop via ADDRESS' for each gateway");
                 r.has_protocol |= text_list_contains("proto,protocol", message);
@@ -255,7 +255,7 @@ static void append_route_commands(struct keepalived_importer *k, struct directiv
         struct directive *block = directive_lookup(in, word);
         bool is_rule = strcmp(object, "rule") == 0;
 
-        for (struct directive *d = block ? block->first : NULL; d; d = d->next) {
+        for (struct directive *d = block ? block->first : nullptr; d; d = d->next) {
                 struct route_spec r = parse_route(k, d, is_rule ? "add" : "prepend");
                 d->used = true;
                 if (!r.text.text)
@@ -302,7 +302,7 @@ static void report_route_differences(struct keepalived_importer *k, const struct
         for (int i = 0; i < 4; i += 2)
                 if (b->location.file && strcmp(at[i] ? at[i] : "", at[i + 1] ? at[i + 1] : "") != 0) {
                         import_add_remark(
-                                k->im, REMARK_NOT_IMPORTED, b->location, NULL,
+                                k->im, REMARK_NOT_IMPORTED, b->location, nullptr,
                                 "the routes or rules of %.100s in this file are not imported, because they "
                                 "differ from those of the first node; haven uses the first node's routes and "
                                 "rules on all nodes",
@@ -328,7 +328,7 @@ static void convert_routes(struct keepalived_importer *k, const struct ka_instan
         }
         if (lacks && first.location.file)
                 import_add_remark(
-                        k->im, REMARK_CHANGED, first.location, NULL,
+                        k->im, REMARK_CHANGED, first.location, nullptr,
                         "only some nodes have routes or rules for %.100s, but haven adds them on whichever node runs the "
                         "group; check that they are valid on every node",
                         i->name);
@@ -347,7 +347,7 @@ static struct notify_script collect_notify_scripts(struct keepalived_importer *k
                         append_notify_commands(k, node, i->block[node], "INSTANCE", i->name,
                                                strcmp(i->name, g->item->title) == 0, &script);
         if (g->sync_block[node]) {
-                script.single_command = NULL;
+                script.single_command = nullptr;
                 append_notify_commands(k, node, g->sync_block[node], "GROUP", g->name, false, &script);
         }
         return script;
@@ -401,7 +401,7 @@ static void convert_notify_scripts(struct keepalived_importer *k, struct ka_grou
                 lacks |= !script.location.file;
                 if (script.location.file && strcmp(first.text.text, script.text.text) != 0)
                         import_add_remark(
-                                k->im, REMARK_NOT_IMPORTED, script.location, NULL,
+                                k->im, REMARK_NOT_IMPORTED, script.location, nullptr,
                                 "the notify scripts of %.100s in this file are not imported, because they "
                                 "differ from those of the first node; haven uses the first node's scripts on "
                                 "all nodes",
@@ -411,7 +411,7 @@ static void convert_notify_scripts(struct keepalived_importer *k, struct ka_grou
                 return;
         if (lacks)
                 import_add_remark(
-                        k->im, REMARK_CHANGED, first.location, NULL,
+                        k->im, REMARK_CHANGED, first.location, nullptr,
                         "only some nodes have notify scripts for %.100s, but haven runs them on all nodes of the group; "
                         "install the scripts on every node, or remove the group's 'notify' setting",
                         g->name);

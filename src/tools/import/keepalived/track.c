@@ -55,7 +55,7 @@ static int ka_convert_weight(struct keepalived_importer *k, struct ka_group *g, 
         /* No penalty moves a group with failback = manual, but a failing check without a penalty does. */
         if (has_manual_failback(g) && successor >= 0) {
                 import_add_remark(
-                        k->im, REMARK_CHANGED, at, NULL,
+                        k->im, REMARK_CHANGED, at, nullptr,
                         "%.100s has no penalty on node %s, because node %s, where nopreempt does not apply, takes over when "
                         "the check fails. All groups then leave %s, and notify scripts get FAULT instead of BACKUP",
                         name, k->node[node].name, k->node[successor].name, k->node[node].name);
@@ -65,7 +65,7 @@ static int ka_convert_weight(struct keepalived_importer *k, struct ka_group *g, 
         if (penalty > 0)
                 return penalty;
         import_add_remark(
-                k->im, REMARK_NOT_IMPORTED, at, NULL,
+                k->im, REMARK_NOT_IMPORTED, at, nullptr,
                 "%.100s is not imported for node %s, because keepalived limits the priority to 254, which a failure "
                 "of this item alone does not lower; to let it cause a failover, lower the priorities and repeat the import",
                 name, k->node[node].name);
@@ -122,7 +122,7 @@ struct tracked_item {
         struct tracking_group {
                 struct ka_group *group;
                 struct tracking_group *next;
-        } * groups[KA_NODES_MAX];
+        } *groups[KA_NODES_MAX];
         int group_count[KA_NODES_MAX];
         /* per node: how much a failure lowers the node's priority; 0 means that a failure bars the node from
          * running groups */
@@ -144,26 +144,26 @@ struct track_context {
  * can signal every process. */
 static const char *parse_process_running_test(struct import *im, const char *command, bool as_root)
 {
-        char *copy = arena_strdup(&im->arena, command), *save = NULL;
-        char *program = strtok_r(copy, " \t", &save), *base = program ? strrchr(program, '/') : NULL;
-        const char *name = NULL;
+        char *copy = arena_strdup(&im->arena, command), *save = nullptr;
+        char *program = strtok_r(copy, " \t", &save), *base = program ? strrchr(program, '/') : nullptr;
+        const char *name = nullptr;
         bool has_zero = false;
 
         base = base ? base + 1 : program;
-        for (char *w; base && (w = strtok_r(NULL, " \t", &save));) {
+        for (char *w; base && (w = strtok_r(nullptr, " \t", &save));) {
                 if (TEXT_IS_ONE_OF(w, "-0", "-s0")) {
                         has_zero = true;
                 } else if (name || w[0] == '-' || strpbrk(w, "|&;<>()$`*?[]{}~#'\"\\")) {
-                        return NULL;
+                        return nullptr;
                 } else {
                         name = w;
                 }
         }
         if (!name)
-                return NULL;
+                return nullptr;
         if (strcmp(base, "killall") == 0)
-                return has_zero && as_root ? name : NULL;
-        return strcmp(base, "pidof") == 0 ? name : NULL;
+                return has_zero && as_root ? name : nullptr;
+        return strcmp(base, "pidof") == 0 ? name : nullptr;
 }
 
 /* Recognizes "</dev/tcp/127.0.0.1/80", the bash idiom for testing whether a port accepts connections, and
@@ -174,7 +174,7 @@ static struct import_item *convert_dev_tcp_test(struct import *im, struct import
         char host[64], port[8], more;
 
         if (sscanf(command, " < /dev/tcp/%63[^/ ]/%7[0-9]%c", host, port, &more) != 2)
-                return NULL;
+                return nullptr;
         struct import_item *check = import_add_section(im, in, "check", "tcp");
         import_set_value(im, check, "address", "%s", host);
         import_set_value(im, check, "port", "%s", port);
@@ -209,7 +209,7 @@ static void convert_track_script(struct keepalived_importer *k, int node, struct
         const char *command = script ? directive_word(script, 1) : "",
                    *program = parse_process_running_test(k->im, command, as_root);
         struct import_item *check = convert_dev_tcp_test(k->im, in, command);
-        bool is_port = check != NULL;
+        bool is_port = check != nullptr;
 
         if (!is_port)
                 check = import_add_section(k->im, in, "check", program ? "process" : "command");
@@ -227,7 +227,7 @@ static void convert_track_script(struct keepalived_importer *k, int node, struct
                 ka_convert_script_user(k, node, d, check);
         if (init_fail)
                 import_add_remark(
-                        k->im, REMARK_NOT_IMPORTED, init_fail->location, NULL,
+                        k->im, REMARK_NOT_IMPORTED, init_fail->location, nullptr,
                         "init_fail: haven does not start a check in the failed state; a check has no effect "
                         "until it has produced its first result");
 }
@@ -245,7 +245,7 @@ static void convert_track_process(struct keepalived_importer *k, int node, struc
                          process ? directive_word(process, 1) : directive_word(d, 1));
         if (process && process->count > 2)
                 import_add_remark(
-                        k->im, REMARK_NOT_IMPORTED, process->location, NULL,
+                        k->im, REMARK_NOT_IMPORTED, process->location, nullptr,
                         "the program arguments in the 'process' line are not imported, because haven finds the process by its "
                         "program name only");
         int quorum = ka_parse_int(directive_lookup(d, "quorum"), 1);
@@ -333,7 +333,7 @@ static const struct {
 } track_types[] = {
         {"track_script", "vrrp_script", convert_track_script},
         {"track_process", "vrrp_track_process", convert_track_process},
-        {"track_interface", NULL, convert_track_interface},
+        {"track_interface", nullptr, convert_track_interface},
 };
 
 #define TRACK_INTERFACE 2 /* index of the "track_interface" entry in `track_types` */
@@ -357,7 +357,7 @@ static void add_track_entry(struct track_context *t, struct ka_group *g, int nod
 
         if (what->groups[node] && what->penalty[node] != abs(e->weight))
                 import_add_remark(
-                        im, REMARK_CHANGED, e->line->location, NULL,
+                        im, REMARK_CHANGED, e->line->location, nullptr,
                         "%.100s is tracked with different weights on node %s, but a check in haven has one penalty "
                         "(its equivalent of a weight) for all groups; set 'penalty' in the new check to a value that "
                         "suits all of them",
@@ -389,20 +389,20 @@ static bool has_reverse_weight(const struct track_entry *e)
 static bool apply_track_weight_rules(struct keepalived_importer *k, const struct ka_instance *i, int node,
                                      struct track_entry *e)
 {
-        struct directive *sync = i ? i->group->sync_block[node] : NULL;
+        struct directive *sync = i ? i->group->sync_block[node] : nullptr;
         bool in_sync = sync && !directive_lookup(sync, "sync_group_tracking_weight") &&
                        !directive_lookup(sync, "global_tracking");
 
         if (e->weight && in_sync && e->type == TRACK_INTERFACE) {
                 import_add_remark(
-                        k->im, REMARK_NOT_IMPORTED, e->line->location, NULL,
+                        k->im, REMARK_NOT_IMPORTED, e->line->location, nullptr,
                         "keepalived ignores the weight of an interface in a sync group, and so does the new "
                         "configuration; the group leaves a node on which this interface is down");
                 e->weight = 0;
         }
         if (e->weight && (in_sync || (i && i->priority[node] == VRRP_OWNER_PRIORITY))) {
                 import_add_remark(
-                        k->im, REMARK_NOT_IMPORTED, e->line->location, NULL,
+                        k->im, REMARK_NOT_IMPORTED, e->line->location, nullptr,
                         "%.100s is not imported, because keepalived ignores an entry with a weight %s; if a failure "
                         "of the tracked item should cause a failover, add a check for it to the node section",
                         directive_word(e->line, 0),
@@ -411,7 +411,7 @@ static bool apply_track_weight_rules(struct keepalived_importer *k, const struct
         }
         if (has_reverse_weight(e)) {
                 import_add_remark(
-                        k->im, REMARK_UNSAFE, e->line->location, NULL,
+                        k->im, REMARK_UNSAFE, e->line->location, nullptr,
                         "%.100s is not imported, because haven has no 'reverse' option; in the node section, add a "
                         "'check command' that runs the same test and inverts its exit status",
                         directive_word(e->line, 0));
@@ -431,18 +431,18 @@ static bool is_entry_accepted(struct import *im, const struct directive *in, con
                 later = later->next;
         if (!e->definition)
                 import_add_remark(
-                        im, REMARK_NOT_IMPORTED, e->line->location, NULL,
+                        im, REMARK_NOT_IMPORTED, e->line->location, nullptr,
                         "%s: no %s named %.100s is defined, so keepalived ignores this entry and it is not imported",
                         track, define, name);
         else if (!later)
                 import_add_remark(
-                        im, REMARK_NOT_IMPORTED, e->line->location, NULL,
+                        im, REMARK_NOT_IMPORTED, e->line->location, nullptr,
                         "%s: keepalived ignores this entry, because %s %.100s is defined after it; to import the check, "
                         "move the definition up and repeat the import",
                         track, define, name);
         else if (e->line->count == 2 || (e->line->count > 2 && strcmp(e->line->word[1], "weight") != 0))
                 import_add_remark(
-                        im, REMARK_NOT_IMPORTED, e->line->location, NULL,
+                        im, REMARK_NOT_IMPORTED, e->line->location, nullptr,
                         "%s: keepalived ignores this entry, because only 'weight NUMBER' may follow %.100s; to import the "
                         "check, correct the line and repeat the import",
                         track, name);
@@ -457,11 +457,11 @@ static void collect_track_entries(struct track_context *t, struct ka_group *g, c
                                   int node)
 {
         struct directive *in = i ? i->block[node] : g->sync_block[node],
-                         *own = i ? directive_lookup(in, "interface") : NULL;
+                         *own = i ? directive_lookup(in, "interface") : nullptr;
 
         for (size_t kind = 0; kind < ARRAY_SIZE(track_types); kind++) {
                 struct directive *block = directive_lookup(in, track_types[kind].track);
-                for (struct directive *line = block ? block->first : NULL; line; line = line->next) {
+                for (struct directive *line = block ? block->first : nullptr; line; line = line->next) {
                         const char *name = directive_word(line, 0), *define = track_types[kind].define;
                         struct track_entry e = {
                                 kind, line, define ? find_track_definition(t, node, define, name) : line, 0};
@@ -472,7 +472,7 @@ static void collect_track_entries(struct track_context *t, struct ka_group *g, c
                                 continue;
                         if (!is_entry_accepted(t->importer->im, in, &e))
                                 continue;
-                        e.weight = get_track_weight(line, define ? e.definition : NULL);
+                        e.weight = get_track_weight(line, define ? e.definition : nullptr);
                         if (apply_track_weight_rules(t->importer, i, node, &e))
                                 add_track_entry(t, g, node, &e);
                 }
@@ -483,7 +483,7 @@ static bool has_vip_on_interface(struct directive *instance, const char *word, c
 {
         const struct directive *block = directive_lookup(instance, word);
 
-        for (const struct directive *d = block ? block->first : NULL; d; d = d->next) {
+        for (const struct directive *d = block ? block->first : nullptr; d; d = d->next) {
                 size_t w = 1;
                 while (w < d->count && strcmp(d->word[w], "dev") != 0)
                         w++;
@@ -504,7 +504,7 @@ static void track_instance_interface(struct track_context *t, const struct ka_in
             has_vip_on_interface(i->block[node], "virtual_ipaddress_excluded", own->word[1]) ||
             directive_lookup(i->block[node], "dont_track_primary"))
                 return;
-        struct directive *line = directive_new(t->importer->im, NULL, own->location, 1, own->word + 1);
+        struct directive *line = directive_new(t->importer->im, nullptr, own->location, 1, own->word + 1);
         add_track_entry(t, i->group, node, &(struct track_entry){TRACK_INTERFACE, line, line, 0});
 }
 
@@ -541,7 +541,7 @@ static void add_node_checks(struct keepalived_importer *k, struct tracked_item *
                 }
                 if (++k->check_count[n] > CHECKS_MAX) {
                         import_add_remark(
-                                k->im, REMARK_UNSAFE, what->definition[n]->location, NULL,
+                                k->im, REMARK_UNSAFE, what->definition[n]->location, nullptr,
                                 "check %.100s is not imported: a node can have at most %d checks; combine several tests in one command",
                                 what->name, CHECKS_MAX);
                         continue;
@@ -551,7 +551,7 @@ static void add_node_checks(struct keepalived_importer *k, struct tracked_item *
                         import_set_value(k->im, k->node[n].item->last, "penalty", "%d", penalty);
                 if (what->group_count[n] < k->group_count[n])
                         import_add_remark(
-                                k->im, REMARK_CHANGED, what->definition[n]->location, NULL,
+                                k->im, REMARK_CHANGED, what->definition[n]->location, nullptr,
                                 "%.100s is tracked by only some vrrp_instances on node %s, but in haven its failure affects "
                                 "all groups on that node. To limit the effect to one group, move the check into that group; "
                                 "the check then runs only on the group's active node",
@@ -572,7 +572,7 @@ static void report_unused_definitions(struct track_context *t, int node, const c
                 if (what && what->definition[node] == d)
                         continue;
                 directive_mark_all_used(d);
-                import_add_remark(k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                import_add_remark(k->im, REMARK_NOT_IMPORTED, d->location, nullptr,
                                   "%s %.100s is not imported, because no instance tracks it", word,
                                   directive_word(d, 1));
         }
@@ -591,7 +591,7 @@ void ka_convert_track_blocks(struct keepalived_importer *k)
         for (const struct ka_instance *i = k->instance; i; i = i->next)
                 for (int n = 0; n < k->node_count; n++) {
                         collect_track_entries(&t, i->group, i, n);
-                        collect_track_entries(&t, i->group, NULL, n);
+                        collect_track_entries(&t, i->group, nullptr, n);
                         track_instance_interface(&t, i, n);
                 }
         for (struct tracked_item *what = t.first; what; what = what->next)

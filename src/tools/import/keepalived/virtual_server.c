@@ -59,7 +59,7 @@ static const char *get_checker_port(const struct lvs_context *l, const struct di
         return real->count > 2 && strcmp(real->word[2], ka_get_real_server_port(l, real)) != 0 &&
                                strcmp(real->word[2], "0") != 0
                        ? real->word[2]
-                       : NULL;
+                       : nullptr;
 }
 
 /* Looks up the health check setting `word` as keepalived inherits it: first in the check's own block
@@ -138,7 +138,7 @@ static void set_check_source_and_port(struct lvs_context *l, struct import_item 
                         "the setting, because the other nodes could not run the check");
         if (ip)
                 import_add_remark(
-                        l->importer->im, REMARK_NOT_IMPORTED, ip->location, NULL,
+                        l->importer->im, REMARK_NOT_IMPORTED, ip->location, nullptr,
                         "connect_ip: in haven, the health check of a real server always connects to the real "
                         "server itself; to test another address, use a 'check command' instead");
         if (port)
@@ -175,7 +175,7 @@ static void convert_url_check(struct lvs_context *l, struct import_item *in, str
                 import_set_value(im, check, "expect", "(*PERL)%s", directive_join_args(im, regex));
         if (digest)
                 import_set_value(im, check, "digest", "%s", directive_word(digest, 1));
-        set_check_source_and_port(l, check, checker, NULL);
+        set_check_source_and_port(l, check, checker, nullptr);
         convert_check_timing(l, check, real, checker, 1, 3000000);
 }
 
@@ -190,7 +190,7 @@ static void convert_http_get(struct lvs_context *l, struct import_item *in, stru
                 return;
         convert_url_check(l, in, real, checker, checker);
         import_add_remark(
-                l->importer->im, REMARK_CHANGED, checker->location, NULL,
+                l->importer->im, REMARK_CHANGED, checker->location, nullptr,
                 "%s has no url block, which keepalived 2 does not accept; the new check requests the path /, so check "
                 "that the real server answers there",
                 directive_word(checker, 0));
@@ -314,7 +314,7 @@ static struct import_item *ka_find_or_add_pool(struct lvs_context *l, struct dir
                 return pool;
         if (l->pool_count == ARRAY_SIZE(l->pool)) {
                 import_add_remark(
-                        im, REMARK_NOT_IMPORTED, real->location, NULL,
+                        im, REMARK_NOT_IMPORTED, real->location, nullptr,
                         "the checks of this real server are not imported, because a virtual server can have "
                         "at most %zu different sets of checks; haven uses the checks of the first real server "
                         "instead",
@@ -359,18 +359,18 @@ static void convert_notify_hooks(struct lvs_context *l, struct directive *from, 
         if (!any)
                 return;
         import_add_remark(
-                l->importer->im, REMARK_CHANGED, any->location, NULL,
+                l->importer->im, REMARK_CHANGED, any->location, nullptr,
                 "haven runs this script on every node when the state changes, as keepalived did. A script that stops "
                 "keepalived in order to cause a failover has no effect; add a check to the node section instead");
         if (directive_lookup(l->server, "ha_suspend"))
                 import_add_remark(
-                        l->importer->im, REMARK_CHANGED, any->location, NULL,
+                        l->importer->im, REMARK_CHANGED, any->location, nullptr,
                         "%s: because of ha_suspend, keepalived ran this script only on the node that has the virtual IP; "
                         "make the script exit unless HAVEN_ACTIVE is 'yes'",
                         directive_word(any, 0));
         if (from == l->server && strcmp(directive_word(from, 1), "group") == 0)
                 import_add_remark(
-                        l->importer->im, REMARK_CHANGED, any->location, NULL,
+                        l->importer->im, REMARK_CHANGED, any->location, nullptr,
                         "%s: haven runs this script once for each address of the virtual_server_group; to run it only "
                         "once, keep the setting in only one 'virtual' section",
                         directive_word(any, 0));
@@ -390,12 +390,12 @@ static void convert_real_server(struct lvs_context *l, struct directive *real)
 
         if (!masq && l->port && real->count > 2 && strcmp(directive_word(real, 2), l->port) != 0)
                 import_add_remark(
-                        im, REMARK_CHANGED, real->location, NULL,
+                        im, REMARK_CHANGED, real->location, nullptr,
                         "real_server: the port of the virtual server is used instead of the real server's "
                         "port, because direct routing and tunneling cannot change the destination port");
         if (real->count < 3 && l->port && *l->port)
                 import_add_remark(
-                        im, REMARK_CHANGED, real->location, NULL,
+                        im, REMARK_CHANGED, real->location, nullptr,
                         "this real_server has no port, so haven uses the port of the virtual server, also for the checks; "
                         "keepalived checked port 0 unless connect_port was set");
         struct import_item *r = import_add_section(
@@ -415,10 +415,10 @@ static void convert_real_server(struct lvs_context *l, struct directive *real)
 
 static void convert_scheduler(struct lvs_context *l, struct import_item *v)
 {
-        struct directive *d = ka_find_inherited_setting(l, NULL, NULL, "lvs_sched");
+        struct directive *d = ka_find_inherited_setting(l, nullptr, nullptr, "lvs_sched");
         struct import *im = l->importer->im;
 
-        d = d ? d : ka_find_inherited_setting(l, NULL, NULL, "lb_algo");
+        d = d ? d : ka_find_inherited_setting(l, nullptr, nullptr, "lb_algo");
         if (!d)
                 return;
         if (!text_list_contains("rr,wrr,lc,wlc,lblc,lblcr,sh,mh,dh,fo,ovf,sed,nq,twos",
@@ -590,7 +590,8 @@ static struct import_item *find_or_add_director(struct keepalived_importer *k, s
                 first = first->next;
         if (!g && !first) {
                 g = arena_alloc(&k->im->arena, sizeof(*g));
-                g->item = import_add_section(k->im, NULL, "group", import_unique_name(k->im, "group", "lvs"));
+                g->item = import_add_section(k->im, nullptr, "group",
+                                             import_unique_name(k->im, "group", "lvs"));
                 for (int n = 0; n < k->node_count; n++)
                         import_append_value(k->im, g->item, "nodes", k->node[n].name);
                 *k->group_tail = g;
@@ -641,10 +642,10 @@ static void convert_service_address(struct lvs_context *l, const struct directiv
 static void convert_virtual_server(struct lvs_context *l)
 {
         struct keepalived_importer *k = l->importer;
-        const struct directive *method = ka_find_inherited_setting(l, NULL, NULL, "lvs_method"),
-                               *kind = ka_find_inherited_setting(l, NULL, NULL, "lb_kind");
+        const struct directive *method = ka_find_inherited_setting(l, nullptr, nullptr, "lvs_method"),
+                               *kind = ka_find_inherited_setting(l, nullptr, nullptr, "lb_kind");
         const char *first = directive_word(l->server, 1);
-        struct directive *entries = NULL;
+        struct directive *entries = nullptr;
         bool all = directive_is_enabled(l->server, "inhibit_on_failure"), inhibit = false, removes = false;
 
         /* Looking up delay_loop marks it as used. Otherwise, a virtual server without health checks would
@@ -654,22 +655,22 @@ static void convert_virtual_server(struct lvs_context *l)
         l->forward = l->method ? forward_method_name(directive_word(l->method, 1)) : "masq";
         l->port = directive_word(l->server, 2);
         if (strcmp(first, "fwmark") == 0)
-                l->port = NULL;
+                l->port = nullptr;
         if (strcmp(first, "group") == 0) {
                 struct directive *g = directive_lookup(k->node[l->node].conf, "virtual_server_group");
                 while (g && strcmp(directive_word(g, 1), directive_word(l->server, 2)) != 0)
                         g = directive_lookup_next(g);
-                entries = g ? g->first : NULL;
+                entries = g ? g->first : nullptr;
                 if (!entries) {
                         import_add_remark(
-                                k->im, REMARK_NOT_IMPORTED, l->server->location, NULL,
+                                k->im, REMARK_NOT_IMPORTED, l->server->location, nullptr,
                                 "this virtual_server is not imported, because virtual_server_group %.100s is "
                                 "not defined or is empty",
                                 directive_word(l->server, 2));
                         return;
                 }
-                l->port =
-                        strcmp(directive_word(entries, 0), "fwmark") == 0 ? NULL : directive_word(entries, 1);
+                l->port = strcmp(directive_word(entries, 0), "fwmark") == 0 ? nullptr
+                                                                            : directive_word(entries, 1);
         }
         l->director = find_or_add_director(k, l->server, entries ? directive_word(entries, 0) : first);
         for (struct directive *d = directive_lookup(l->server, "real_server"); d;
@@ -683,7 +684,7 @@ static void convert_virtual_server(struct lvs_context *l)
         }
         if (inhibit && removes)
                 import_add_remark(
-                        k->im, REMARK_CHANGED, l->server->location, NULL,
+                        k->im, REMARK_CHANGED, l->server->location, nullptr,
                         "inhibit_on_failure is set for only some real servers, but haven keeps all failed servers of "
                         "this virtual server in the table with weight 0; to remove failed servers from the IPVS "
                         "table instead, delete 'failed = quiesce' from the new configuration");
@@ -723,7 +724,7 @@ void ka_convert_virtual_servers(struct keepalived_importer *k)
                         if (before) {
                                 if (!directive_trees_equal(before->first, d->first))
                                         import_add_remark(
-                                                k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                                                k->im, REMARK_NOT_IMPORTED, d->location, nullptr,
                                                 "this definition of virtual_server %.100s is not imported, because "
                                                 "it differs from the definition at %.200s:%d; haven uses that other "
                                                 "definition on all nodes",

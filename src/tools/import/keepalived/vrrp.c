@@ -20,7 +20,7 @@
 static void ka_convert_garp_refresh(struct keepalived_importer *k, const struct ka_instance *i,
                                     struct import_item *address)
 {
-        const struct directive *shortest = NULL;
+        const struct directive *shortest = nullptr;
         int repeat = 1, first = -1;
         bool differs = false;
 
@@ -48,10 +48,10 @@ static void ka_convert_garp_refresh(struct keepalived_importer *k, const struct 
                                  repeat < GARP_REPEAT_MAX ? repeat : GARP_REPEAT_MAX);
         if (differs)
                 import_add_remark(
-                        k->im, REMARK_CHANGED, shortest->location, NULL,
+                        k->im, REMARK_CHANGED, shortest->location, nullptr,
                         "garp_master_refresh differs between the nodes; haven uses the shortest interval on all nodes");
         if (repeat > GARP_REPEAT_MAX)
-                import_add_remark(k->im, REMARK_CHANGED, shortest->location, NULL,
+                import_add_remark(k->im, REMARK_CHANGED, shortest->location, nullptr,
                                   "garp_master_refresh_repeat was reduced to haven's maximum of %d",
                                   GARP_REPEAT_MAX);
 }
@@ -63,7 +63,7 @@ static struct ka_instance *find_instance(struct keepalived_importer *k, struct a
 {
         struct ka_instance *i = arena_map_get(by_name, name);
 
-        return i ? i : number[0] ? arena_map_get(by_number, number) : NULL;
+        return i ? i : number[0] ? arena_map_get(by_number, number) : nullptr;
 }
 
 /* Returns whether the instance uses VRRP for IPv6, which its first virtual IP decides. */
@@ -116,10 +116,10 @@ static void collect_instances(struct keepalived_importer *k)
                         if (i && i->block[n]) {
                                 if (strcmp(i->name, name) == 0)
                                         import_add_remark(
-                                                k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                                                k->im, REMARK_NOT_IMPORTED, d->location, nullptr,
                                                 "vrrp_instance %.100s is defined twice; only the first definition is imported",
                                                 name);
-                                i = strcmp(i->name, name) == 0 ? i : NULL;
+                                i = strcmp(i->name, name) == 0 ? i : nullptr;
                                 if (i) {
                                         directive_mark_all_used(d);
                                         continue;
@@ -135,7 +135,7 @@ static void collect_instances(struct keepalived_importer *k)
                                         arena_map_put(&by_number, number, i);
                         } else if (strcmp(i->name, name) != 0) {
                                 import_add_remark(
-                                        k->im, REMARK_CHANGED, d->location, NULL,
+                                        k->im, REMARK_CHANGED, d->location, nullptr,
                                         "vrrp_instance %.100s was merged with vrrp_instance %.100s of another "
                                         "node, because both have the same virtual_router_id",
                                         name, i->name);
@@ -163,7 +163,7 @@ static struct ka_group *new_group(struct keepalived_importer *k, const char *nam
 static void assign_sync_group_members(struct keepalived_importer *k, struct ka_group *g,
                                       const struct arena_map *by_name, struct directive *members)
 {
-        for (struct directive *d = members ? members->first : NULL; d; d = d->next) {
+        for (struct directive *d = members ? members->first : nullptr; d; d = d->next) {
                 d->used = true;
                 for (size_t w = 0; w < d->count; w++) {
                         struct ka_instance *i = arena_map_get(by_name, d->word[w]);
@@ -171,7 +171,7 @@ static void assign_sync_group_members(struct keepalived_importer *k, struct ka_g
                                 i->group = g;
                         else if (!i)
                                 import_add_remark(
-                                        k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                                        k->im, REMARK_NOT_IMPORTED, d->location, nullptr,
                                         "member %.100s of the sync group is not imported, because no "
                                         "vrrp_instance has that name",
                                         d->word[w]);
@@ -225,7 +225,7 @@ static void sort_nodes_by_priority(struct keepalived_importer *k, const struct k
         }
         if (g->node_count > 1 && g->priority[g->order[0]] == g->priority[g->order[1]])
                 import_add_remark(
-                        k->im, REMARK_CHANGED, i->block[g->order[0]]->location, NULL,
+                        k->im, REMARK_CHANGED, i->block[g->order[0]]->location, nullptr,
                         "%.100s has the same priority on %s and %s; keepalived then prefers the higher IP "
                         "address, whereas haven prefers the node that is listed first in the group's 'nodes' "
                         "setting",
@@ -240,7 +240,7 @@ static const char *forced_preemption_reason(struct keepalived_importer *k, const
 {
         if (i->priority[node] == VRRP_OWNER_PRIORITY)
                 return "priority 255";
-        return has_state_master(i, node) && !ka_is_strict_mode(k, i, node) ? "state MASTER" : NULL;
+        return has_state_master(i, node) && !ka_is_strict_mode(k, i, node) ? "state MASTER" : nullptr;
 }
 
 static int64_t get_preempt_delay(struct keepalived_importer *k, const struct ka_instance *i, int node)
@@ -252,7 +252,7 @@ static int64_t get_preempt_delay(struct keepalived_importer *k, const struct ka_
         if (!reason || ka_parse_time_us(d, 0) == 0)
                 return ka_parse_time_us(d, 0);
         import_add_remark(
-                k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                k->im, REMARK_NOT_IMPORTED, d->location, nullptr,
                 "preempt_delay: keepalived ignores this option with '%s', so the importer ignores it too; to delay "
                 "the return of the virtual IP, set 'failback = \"after %s\"' in the group",
                 reason, ka_format_time_us(k->im, ka_parse_time_us(d, 0)));
@@ -266,12 +266,12 @@ static const struct directive *find_nopreempt(struct keepalived_importer *k, con
 
         if (!d || !forced_preemption_reason(k, i, node))
                 return d;
-        import_add_remark(k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+        import_add_remark(k->im, REMARK_NOT_IMPORTED, d->location, nullptr,
                           "nopreempt: keepalived ignores this option with '%s', so the "
                           "importer ignores it too; to keep the virtual IP from moving back to a "
                           "recovered node, set 'failback = manual' in the group",
                           forced_preemption_reason(k, i, node));
-        return NULL;
+        return nullptr;
 }
 
 static void convert_failback(struct keepalived_importer *k, const struct ka_instance *i, int best)
@@ -289,7 +289,7 @@ static void convert_failback(struct keepalived_importer *k, const struct ka_inst
                 i->group->preempts[n] = !d;
                 if (d && n != best && !find_nopreempt(k, i, best))
                         import_add_remark(
-                                k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                                k->im, REMARK_NOT_IMPORTED, d->location, nullptr,
                                 "nopreempt on node %s is not imported, because node %s has a higher priority and no nopreempt; "
                                 "the node with the higher priority takes the virtual IP back when it recovers",
                                 k->node[n].name, k->node[best].name);
@@ -311,7 +311,7 @@ static void report_failback_conflict(struct keepalived_importer *k, const struct
 
         if (i->block[best] && strcmp(wants, has) != 0 && strcmp(wants, "manual") != 0)
                 import_add_remark(
-                        k->im, REMARK_CHANGED, i->block[best]->location, NULL,
+                        k->im, REMARK_CHANGED, i->block[best]->location, nullptr,
                         "instance %.100s differs from the first instance of sync group %.100s in nopreempt or "
                         "preempt_delay; the whole group fails back like the first instance; to change that, edit the "
                         "group's 'failback' setting",
@@ -321,7 +321,7 @@ static void report_failback_conflict(struct keepalived_importer *k, const struct
                 directive_lookup(i->block[n], "preempt_delay");
                 if (d && !stays)
                         import_add_remark(
-                                k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                                k->im, REMARK_NOT_IMPORTED, d->location, nullptr,
                                 "the nopreempt setting of instance %.100s is not imported, because all "
                                 "instances of sync group %.100s fail back together; the setting of the first "
                                 "instance applies",
@@ -339,7 +339,7 @@ void ka_collect_vrrp_instances(struct keepalived_importer *k)
                         if (i->block[n] && ka_is_strict_mode(k, i, n) &&
                             i->priority[n] != VRRP_OWNER_PRIORITY)
                                 import_add_remark(
-                                        k->im, REMARK_CHANGED, i->block[n]->location, NULL,
+                                        k->im, REMARK_CHANGED, i->block[n]->location, nullptr,
                                         "vrrp_strict: in strict mode, keepalived drops packets that are addressed to the "
                                         "virtual IP, whereas haven accepts them; if they must be dropped, add a firewall rule");
         }
@@ -355,7 +355,7 @@ static void record_group_of_each_vip(struct keepalived_importer *k, const struct
 
         for (int n = 0; n < k->node_count; n++) {
                 const struct directive *block = directive_lookup(i->block[n], word);
-                for (const struct directive *d = block ? block->first : NULL; d; d = d->next)
+                for (const struct directive *d = block ? block->first : nullptr; d; d = d->next)
                         if (ip_parse_prefix(directive_word(d, 0), &ip, &bits) == 0)
                                 arena_map_put(&k->group_by_vip, import_format_ip(k->im, &ip), i->group);
         }
@@ -371,8 +371,8 @@ void ka_add_group_sections(struct keepalived_importer *k)
                         report_failback_conflict(k, i);
                         continue;
                 }
-                g->item =
-                        import_add_section(k->im, NULL, "group", import_unique_name(k->im, "group", g->name));
+                g->item = import_add_section(k->im, nullptr, "group",
+                                             import_unique_name(k->im, "group", g->name));
                 g->item->comment = i->block[g->order[0]]->comment;
                 for (int at = 0; at < g->node_count; at++)
                         import_append_value(k->im, g->item, "nodes", k->node[g->order[at]].name);
@@ -408,7 +408,7 @@ static bool add_interface_mapping(struct keepalived_importer *k, const struct ka
         const struct import_item *list = import_find_item(node->item, "interfaces");
         const char *pair = arena_format(&k->im->arena, "%s=%s", device, own);
 
-        for (const struct item_value *v = list ? list->value : NULL; v; v = v->next)
+        for (const struct item_value *v = list ? list->value : nullptr; v; v = v->next)
                 if (strncmp(v->text, pair, strlen(device) + 1) == 0)
                         return strcmp(v->text, pair) == 0;
         if (tree_contains_word(node->conf, device))
@@ -422,18 +422,18 @@ static bool add_interface_mapping(struct keepalived_importer *k, const struct ka
  * a mapping is impossible. */
 static const char *get_instance_interface(struct keepalived_importer *k, const struct ka_instance *i)
 {
-        const char *device = NULL;
+        const char *device = nullptr;
 
         for (int n = 0; n < k->node_count; n++) {
                 const struct directive *d = directive_lookup(i->block[n], "interface");
                 if (d && device && strcmp(device, directive_word(d, 1)) != 0 &&
                     !add_interface_mapping(k, &k->node[n], device, directive_word(d, 1))) {
                         import_add_remark(
-                                k->im, REMARK_CHANGED, d->location, NULL,
+                                k->im, REMARK_CHANGED, d->location, nullptr,
                                 "interface %.50s is called %.50s on another node, so the new configuration names no interface (setting 'device'); each node uses the interface that has an address in the subnet of the "
                                 "virtual IP",
                                 directive_word(d, 1), device);
-                        return NULL;
+                        return nullptr;
                 }
                 device = d && !device ? directive_word(d, 1) : device;
         }
@@ -478,7 +478,7 @@ static struct ka_address_options parse_address_options(struct keepalived_importe
                 } else if (strcmp(word, "scope") == 0) {
                         if (strcmp(value, "global") != 0)
                                 import_add_remark(
-                                        k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                                        k->im, REMARK_NOT_IMPORTED, d->location, nullptr,
                                         "scope %.50s is not imported, because haven always adds virtual IPs "
                                         "with global scope",
                                         value);
@@ -486,7 +486,7 @@ static struct ka_address_options parse_address_options(struct keepalived_importe
                         words.broadcast = value;
                 } else {
                         import_add_remark(
-                                k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                                k->im, REMARK_NOT_IMPORTED, d->location, nullptr,
                                 "address option %.50s is not imported, because haven has no equivalent",
                                 word);
                         continue;
@@ -529,7 +529,7 @@ static bool convert_virtual_mac(struct keepalived_importer *k, const struct ka_i
                 directive_lookup(i->block[n], "use_vmac");
         const struct directive *id = directive_lookup(i->block[node], "virtual_router_id");
         const char *given = directive_word(vmac, strchr(directive_word(vmac, 1), ':') ? 1 : 2);
-        long number = id ? strtol(directive_word(id, 1), NULL, 10) : 0;
+        long number = id ? strtol(directive_word(id, 1), nullptr, 10) : 0;
         size_t colons = 0;
 
         if (!strchr(given, ':'))
@@ -545,7 +545,7 @@ static bool convert_virtual_mac(struct keepalived_importer *k, const struct ka_i
                         k->im, REMARK_NEEDS_EDIT, vmac->location, address,
                         "use_vmac requires a virtual_router_id from 1 to 255; add the setting 'mac' to this address");
         import_add_remark(
-                k->im, REMARK_CHANGED, vmac->location, NULL,
+                k->im, REMARK_CHANGED, vmac->location, nullptr,
                 "use_vmac: haven keeps the virtual MAC address, but its macvlan interface has another name, which starts with hv; update firewall rules that name keepalived's interface");
         return true;
 }
@@ -574,7 +574,7 @@ static void convert_address(struct keepalived_importer *k, const struct ka_insta
         if (test_and_mark_vip_imported(k, drafted, name, node, device)) {
                 if (arena_map_get(drafted, name) == &k->node[node])
                         import_add_remark(
-                                k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                                k->im, REMARK_NOT_IMPORTED, d->location, nullptr,
                                 "virtual IP %s is listed twice for one interface, and only the first line is imported; "
                                 "check its group, prefix length and label in the new configuration",
                                 name);
@@ -589,7 +589,7 @@ static void convert_address(struct keepalived_importer *k, const struct ka_insta
         bool has_mac = convert_virtual_mac(k, i, node, words.device, a);
         if (*words.label && has_mac)
                 import_add_remark(
-                        k->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                        k->im, REMARK_NOT_IMPORTED, d->location, nullptr,
                         "the label is not imported, because haven cannot label an address that has a virtual MAC address");
         else if (*words.label && ip.family == AF_INET)
                 import_set_value(k->im, a, "label", "%s", words.label);
@@ -631,7 +631,7 @@ static const char *canonical_address(struct keepalived_importer *k, const char *
         struct ip ip;
 
         if (ip_parse(arena_strndup(&k->im->arena, word, strcspn(word, "/")), &ip) != 0)
-                return NULL;
+                return nullptr;
         return import_format_ip(k->im, &ip);
 }
 
@@ -646,7 +646,7 @@ static void report_missing_vips_in_block(struct keepalived_importer *k, const st
                         if (address && !arena_map_get(drafted, address) &&
                             !(w && text_list_contains("brd,broadcast,peer", d->word[w - 1])))
                                 import_add_remark(
-                                        k->im, REMARK_UNSAFE, d->location, NULL,
+                                        k->im, REMARK_UNSAFE, d->location, nullptr,
                                         "virtual IP %s is missing from the new configuration; add an "
                                         "'address' section for it to a group",
                                         address);
@@ -666,7 +666,7 @@ void ka_report_missing_vips(struct keepalived_importer *k)
                 for (struct import_item *i = group->first; i; i = i->next) {
                         const char *address = i->is_section && strcmp(i->keyword, "address") == 0
                                                       ? canonical_address(k, i->title)
-                                                      : NULL;
+                                                      : nullptr;
                         if (address)
                                 arena_map_put(&drafted, address, i);
                 }

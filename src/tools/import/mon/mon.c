@@ -22,24 +22,26 @@ static const struct {
         const char *monitor, *kind;
         const char *port; /* default port of a tcp check */
 } known_monitors[] = {
-        {"ping.monitor", "icmp", NULL},  {"fping.monitor", "icmp", NULL}, {"http.monitor", "http", NULL},
-        {"phttp.monitor", "http", NULL}, {"tcp.monitor", "tcp", NULL},    {"telnet.monitor", "tcp", "23"},
-        {"smtp.monitor", "smtp", NULL},  {"ftp.monitor", "ftp", NULL},    {"pop3.monitor", "pop3", NULL},
-        {"imap.monitor", "imap", NULL},  {"nntp.monitor", "tcp", "119"},
+        {"ping.monitor", "icmp", nullptr}, {"fping.monitor", "icmp", nullptr},
+        {"http.monitor", "http", nullptr}, {"phttp.monitor", "http", nullptr},
+        {"tcp.monitor", "tcp", nullptr},   {"telnet.monitor", "tcp", "23"},
+        {"smtp.monitor", "smtp", nullptr}, {"ftp.monitor", "ftp", nullptr},
+        {"pop3.monitor", "pop3", nullptr}, {"imap.monitor", "imap", nullptr},
+        {"nntp.monitor", "tcp", "119"},
 };
 
 /* Returns the absolute path of a monitor or alert program. `kind` is "mon.d" or "alert.d". */
 static const char *mon_find_program(struct mon_importer *m, const char *kind, const char *name)
 {
         const struct directive *d = strcmp(kind, "mon.d") == 0 ? m->mondir : m->alertdir;
-        const char *found = NULL;
-        char *save = NULL;
+        const char *found = nullptr;
+        char *save = nullptr;
 
         if (name[0] == '/')
                 return name;
         const char *message = d ? directive_word(d, 1) : "";
         char *directories = arena_strdup(&m->im->arena, message);
-        for (char *w = strtok_r(directories, ":", &save); w; w = strtok_r(NULL, ":", &save)) {
+        for (char *w = strtok_r(directories, ":", &save); w; w = strtok_r(nullptr, ":", &save)) {
                 const char *path =
                         arena_format(&m->im->arena, "%s%s/%s", w[0] == '/' ? "" : "/usr/lib/mon/", w, name);
                 if (access(path, X_OK) == 0)
@@ -267,9 +269,9 @@ static int parse_hour(const char *text)
 /* Parses ranges such as "Mon-Fri Sun" or "7am-10pm". Returns false if the text is invalid. */
 static bool parse_ranges(char *text, int (*value_of)(const char *), struct time_bitset *set)
 {
-        char *save = NULL;
+        char *save = nullptr;
 
-        for (char *w = strtok_r(text, " \t", &save); w; w = strtok_r(NULL, " \t", &save)) {
+        for (char *w = strtok_r(text, " \t", &save); w; w = strtok_r(nullptr, " \t", &save)) {
                 char *dash = strchr(w, '-');
                 int from = value_of(w), to = dash ? value_of(dash + 1) : from;
                 if (from < 0 || to < 0)
@@ -330,7 +332,7 @@ static const char *mon_convert_period(struct import *im, const struct directive 
         if (label && !memchr(at, '{', (size_t)(label - at)))
                 at = label + 1;
         while (*(at += strspn(at, " \t"))) {
-                char *open = strchr(at, '{'), *close = open ? strchr(open, '}') : NULL;
+                char *open = strchr(at, '{'), *close = open ? strchr(open, '}') : nullptr;
                 bool is_day = strncasecmp(at, "wd", 2) == 0 || strncasecmp(at, "wday", 4) == 0,
                      is_hour = strncasecmp(at, "hr", 2) == 0 || strncasecmp(at, "hour", 4) == 0;
                 if (close)
@@ -339,11 +341,11 @@ static const char *mon_convert_period(struct import *im, const struct directive 
                     !parse_ranges(open + 1, is_day ? parse_weekday : parse_hour, is_day ? &days : &hours) ||
                     close[1] == ',') {
                         import_add_remark(
-                                im, REMARK_NOT_IMPORTED, period->location, NULL,
+                                im, REMARK_NOT_IMPORTED, period->location, nullptr,
                                 "period %.100s is not imported, because haven supports only days of the week and times of "
                                 "day; this alert will be sent at any time of any day, unless you set 'period' in its alert section",
                                 message);
-                        return NULL;
+                        return nullptr;
                 }
                 at = close + 1;
         }
@@ -367,7 +369,7 @@ static const char *convert_alertafter(struct import *im, struct directive *perio
         const struct directive *d = directive_lookup(period, "alertafter");
 
         if (!d)
-                return NULL;
+                return nullptr;
         return d->count > 2 ? arena_format(&im->arena, "%s in %s", d->word[1], d->word[2])
                             : directive_word(d, 1);
 }
@@ -395,11 +397,11 @@ static struct import_item *find_or_add_alert(struct mon_importer *m, const struc
 
         if (from == 2)
                 import_add_remark(
-                        m->im, REMARK_NOT_IMPORTED, d->location, NULL,
+                        m->im, REMARK_NOT_IMPORTED, d->location, nullptr,
                         "alert exit=...: haven sends the alert regardless of the monitor's exit status");
         if (events & 1 && !settings->every)
                 import_add_remark(
-                        m->im, REMARK_CHANGED, d->location, NULL,
+                        m->im, REMARK_CHANGED, d->location, nullptr,
                         "without alertevery, mon alerts after every failed run, whereas haven alerts once; set "
                         "'every' in the alert section to repeat the alert");
         arena_string_append(&key, "%u;%s;%s;%s", events, settings->period ? settings->period : "",
@@ -410,13 +412,13 @@ static struct import_item *find_or_add_alert(struct mon_importer *m, const struc
         if (alert)
                 return alert;
         if (m->alert_count == ALERTS_MAX) {
-                import_add_remark(m->im, REMARK_UNSAFE, d->location, NULL,
+                import_add_remark(m->im, REMARK_UNSAFE, d->location, nullptr,
                                   "alert %.100s is not imported: haven supports at most %d different alerts",
                                   program, ALERTS_MAX);
-                return NULL;
+                return nullptr;
         }
         m->alert_count++;
-        alert = import_add_section(m->im, NULL, "alert", is_mail ? "mail" : "mon");
+        alert = import_add_section(m->im, nullptr, "alert", is_mail ? "mail" : "mon");
         for (size_t w = from + 1; is_mail && w < d->count; w++)
                 import_append_value(m->im, alert, "to",
                                     strchr(d->word[w], '@')
@@ -453,11 +455,11 @@ static void convert_period_alerts(struct mon_importer *m, struct directive *peri
 {
         const struct directive *every = directive_lookup(period, "alertevery");
         struct period_settings terms = {.after = convert_alertafter(m->im, period),
-                                        .every = every ? directive_word(every, 1) : NULL};
+                                        .every = every ? directive_word(every, 1) : nullptr};
         struct arena_map events = {.arena = &m->im->arena};
 
-        terms.period =
-                strcmp(directive_word(period, 0), "period") == 0 ? mon_convert_period(m->im, period) : NULL;
+        terms.period = strcmp(directive_word(period, 0), "period") == 0 ? mon_convert_period(m->im, period)
+                                                                        : nullptr;
         for (size_t i = 0; i < ARRAY_SIZE(alert_keywords); i++)
                 for (struct directive *d = directive_lookup(period, alert_keywords[i].word); d;
                      d = directive_lookup_next(d)) {
@@ -510,7 +512,7 @@ static void add_host(struct mon_importer *m, struct import_item *watch, const ch
 {
         if (host[0] == '*')
                 import_add_remark(
-                        m->im, REMARK_NOT_IMPORTED, at, NULL,
+                        m->im, REMARK_NOT_IMPORTED, at, nullptr,
                         "disabled host %.100s is not imported; to keep it as a disabled host, add it to the "
                         "'hosts' setting of the watch and run 'haven disable @HOST'",
                         host);
@@ -532,7 +534,7 @@ static const char *convert_hostgroup(struct mon_importer *m, struct import_item 
 
         if (!group) {
                 import_append_value(m->im, watch, "hosts", directive_word(d, 1));
-                return NULL;
+                return nullptr;
         }
         group->used = true;
         if (mon_watch_passes_no_hosts(d)) {
@@ -542,7 +544,7 @@ static const char *convert_hostgroup(struct mon_importer *m, struct import_item 
                         "imported watch lists only localhost",
                         directive_word(d, 1));
                 import_append_value(m->im, watch, "hosts", "localhost");
-                return NULL;
+                return nullptr;
         }
         for (size_t w = 2; w < group->count; w++)
                 add_host(m, watch, group->word[w], group->location, &members);
@@ -551,7 +553,7 @@ static const char *convert_hostgroup(struct mon_importer *m, struct import_item 
                         add_host(m, watch, more->word[w], more->location, &members);
         if (!import_find_item(watch, "hosts"))
                 import_append_value(m->im, watch, "hosts", "localhost");
-        return members.has_non_host ? members.text.text : NULL;
+        return members.has_non_host ? members.text.text : nullptr;
 }
 
 /* Imports dependencies such as "SELF:ping && routers:ping". Only "&&" is supported, not "||" or "!". */
@@ -565,20 +567,20 @@ static void convert_dependencies(struct mon_importer *m, struct import_item *ser
                 if (!depend)
                         continue;
                 const char *text = directive_join_args(m->im, depend);
-                char *copy = arena_strdup(&m->im->arena, text), *save = NULL;
+                char *copy = arena_strdup(&m->im->arena, text), *save = nullptr;
                 if (strpbrk(text, "|!")) {
                         import_add_remark(
-                                m->im, REMARK_NOT_IMPORTED, depend->location, NULL,
+                                m->im, REMARK_NOT_IMPORTED, depend->location, nullptr,
                                 "%s with 'or' or 'not' is not imported, because haven's 'depends' setting "
                                 "supports only a list of services that must all be up",
                                 words[i]);
                         continue;
                 }
-                for (char *w = strtok_r(copy, " \t&()", &save); w; w = strtok_r(NULL, " \t&()", &save)) {
+                for (char *w = strtok_r(copy, " \t&()", &save); w; w = strtok_r(nullptr, " \t&()", &save)) {
                         char *colon = strchr(w, ':');
                         if (!colon) {
                                 import_add_remark(
-                                        m->im, REMARK_NOT_IMPORTED, depend->location, NULL,
+                                        m->im, REMARK_NOT_IMPORTED, depend->location, nullptr,
                                         "%s %.100s is not imported, because a dependency must have the form "
                                         "WATCH:SERVICE",
                                         words[i], w);
@@ -597,7 +599,7 @@ static void convert_watch(struct mon_importer *m, struct directive *d)
 {
         struct import *im = m->im;
         const char *name = arena_map_get(&m->watches, directive_word(d, 1));
-        struct import_item *watch = import_add_section(im, NULL, "watch", name);
+        struct import_item *watch = import_add_section(im, nullptr, "watch", name);
         const char *odd = convert_hostgroup(m, watch, d);
 
         watch->comment = d->comment;
@@ -613,25 +615,25 @@ static void convert_watch(struct mon_importer *m, struct directive *d)
 }
 
 static const struct skip_reason skip_reasons[] = {
-        {"cfbasedir", NULL},
-        {"basedir", NULL},
-        {"pidfile", NULL},
-        {"statedir", NULL},
-        {"logdir", NULL},
-        {"dtlogfile", NULL},
-        {"dtlogging", NULL},
-        {"maxprocs", NULL},
-        {"histlength", NULL},
-        {"randstart", NULL},
-        {"randskew", NULL},
-        {"authtype", NULL},
-        {"authfile", NULL},
-        {"userfile", NULL},
-        {"alertdir", NULL},
-        {"mondir", NULL},
-        {"serverport", NULL},
-        {"allow_empty_group", NULL},
-        {"comp_alerts", NULL},
+        {"cfbasedir", nullptr},
+        {"basedir", nullptr},
+        {"pidfile", nullptr},
+        {"statedir", nullptr},
+        {"logdir", nullptr},
+        {"dtlogfile", nullptr},
+        {"dtlogging", nullptr},
+        {"maxprocs", nullptr},
+        {"histlength", nullptr},
+        {"randstart", nullptr},
+        {"randskew", nullptr},
+        {"authtype", nullptr},
+        {"authfile", nullptr},
+        {"userfile", nullptr},
+        {"alertdir", nullptr},
+        {"mondir", nullptr},
+        {"serverport", nullptr},
+        {"allow_empty_group", nullptr},
+        {"comp_alerts", nullptr},
         {"trapport", "set 'port' in each 'check trap' section instead"},
         {"hostgroup", "no watch uses this hostgroup, or a later hostgroup has the same name"},
         {"numalerts", "haven does not limit how many times an alert is sent; if the alert section "
@@ -656,8 +658,8 @@ static const struct skip_reason skip_reasons[] = {
          "service but sends no alert for that service"},
         {"view", "haven has no equivalent of mon's views (named subsets of the status display); "
                  "'haven checks' always lists all services"},
-        {"alias", NULL},
-        {NULL, NULL},
+        {"alias", nullptr},
+        {nullptr, nullptr},
 };
 
 void import_mon(struct import *im, int count, char *const *word)
@@ -672,9 +674,9 @@ void import_mon(struct import *im, int count, char *const *word)
                                     "too many files: specify a single mon.cf");
         m.mondir = directive_lookup(m.conf, "mondir");
         m.alertdir = directive_lookup(m.conf, "alertdir");
-        import_add_section(im, NULL, "cluster", "mon");
+        import_add_section(im, nullptr, "cluster", "mon");
         const char *host = im->machine.host[0] ? im->machine.host : "localhost";
-        import_add_node(im, import_unique_node_name(im, host, m.conf->location), NULL, m.conf->location);
+        import_add_node(im, import_unique_node_name(im, host, m.conf->location), nullptr, m.conf->location);
         for (struct directive *d = m.conf->first; d; d = d->next)
                 if (strcmp(directive_word(d, 0), "hostgroup") == 0)
                         arena_map_put(&m.hostgroups, directive_word(d, 1), d);
@@ -686,12 +688,12 @@ void import_mon(struct import *im, int count, char *const *word)
         if (!first)
                 import_add_remark(
                         im, REMARK_NEEDS_EDIT, m.conf->location,
-                        import_add_section(im, NULL, "watch", "NAME"),
+                        import_add_section(im, nullptr, "watch", "NAME"),
                         "add a watch section to the new configuration: the mon configuration defines no watch");
         for (struct directive *d = first; d; d = directive_lookup_next(d))
                 convert_watch(&m, d);
         directive_report_unused(im, m.conf, skip_reasons);
-        import_add_remark(im, REMARK_CHANGED, m.conf->location, NULL,
+        import_add_remark(im, REMARK_CHANGED, m.conf->location, nullptr,
                           "the new configuration runs on this machine alone; if you copy its watch and "
                           "alert sections into the haven.conf of a cluster, one node at a time (the "
                           "cluster leader) runs the checks and sends the alerts");

@@ -48,7 +48,7 @@ static char *run_m4(struct import *im, const char *path)
 {
         struct input_location at = {path, 0};
         char *argv[] = {"m4",        "-s",         "-Usyscmd", "-Uesyscmd",  "-Ubuiltin", "-Udebugfile",
-                        "-Umkstemp", "-Umaketemp", "--",       (char *)path, NULL};
+                        "-Umkstemp", "-Umaketemp", "--",       (char *)path, nullptr};
         int output = memfd_create("m4", MFD_CLOEXEC);
         struct child_run run = {.argv = argv,
                                 .search_path = true,
@@ -63,7 +63,7 @@ static char *run_m4(struct import *im, const char *path)
                 abort();
         int error = child_run(&run);
         lseek(output, 0, SEEK_SET);
-        char *text = error ? NULL : import_read_fd(im, output, path);
+        char *text = error ? nullptr : import_read_fd(im, output, path);
         close(output);
         if (error || run.status == W_EXITCODE(127, 0))
                 import_reject_input(
@@ -75,21 +75,21 @@ static char *run_m4(struct import *im, const char *path)
                         "macros with m4 yourself, and import the result");
         if (!im->failed && text && strstr(text, "syscmd("))
                 import_add_remark(
-                        im, REMARK_NEEDS_EDIT, at, NULL,
+                        im, REMARK_NEEDS_EDIT, at, nullptr,
                         "the file runs a program with the m4 macro syscmd or esyscmd, which the importer does not do; "
                         "if you trust the file, expand the macros with m4 yourself, and import the result");
-        return im->failed ? NULL : text;
+        return im->failed ? nullptr : text;
 }
 
 /* Returns the block to which a line with this keyword belongs. */
 static struct directive *find_parent_block(struct directive *at, const char *keyword)
 {
-        static char *const outer[] = {"watch", "hostgroup", "view", "alias", NULL};
+        static char *const outer[] = {"watch", "hostgroup", "view", "alias", nullptr};
         static char *const of_period[] = {
                 "alert",       "upalert",           "startupalert",   "ackalert",  "disablealert",
                 "alertevery",  "alertafter",        "upalertafter",   "numalerts", "no_comp_alerts",
-                "comp_alerts", "alerts_dont_count", "alertexitrange", NULL};
-        const char *stop = text_is_listed(keyword, outer)       ? NULL
+                "comp_alerts", "alerts_dont_count", "alertexitrange", nullptr};
+        const char *stop = text_is_listed(keyword, outer)       ? nullptr
                            : strcmp(keyword, "service") == 0    ? "watch"
                            : text_is_listed(keyword, of_period) ? "period"
                                                                 : "service";
@@ -121,7 +121,7 @@ static char *next_argument(char **at)
         char *from = *at + strspn(*at, " \t"), *word = from, *to = from, quote = 0;
 
         if (!*from)
-                return NULL;
+                return nullptr;
         for (; *from && (quote || !strchr(" \t", *from)); from++)
                 if (*from == '\\' && from[1]) {
                         if (quote == '\'')
@@ -140,20 +140,20 @@ static char *next_argument(char **at)
 static struct directive *split_into_directive(struct import *im, struct directive *in, char *line,
                                               struct input_location at)
 {
-        static char *const commands[] = {"monitor", "alert", "upalert", "ackalert", NULL};
+        static char *const commands[] = {"monitor", "alert", "upalert", "ackalert", nullptr};
         const char **word = arena_alloc(&im->arena, (strlen(line) / 2 + 2) * sizeof(*word));
         size_t count = 0;
-        char *rest = NULL;
+        char *rest = nullptr;
 
         for (char *w = strtok_r(line, " \t", &rest); w;
-             w = text_is_listed(word[0], commands) ? next_argument(&rest) : strtok_r(NULL, " \t", &rest))
+             w = text_is_listed(word[0], commands) ? next_argument(&rest) : strtok_r(nullptr, " \t", &rest))
                 word[count++] = w;
         return directive_new(im, in, at, count, word);
 }
 
 static void parse_line(struct mon_parser *p, char *line, struct input_location at)
 {
-        static char *const records[] = {"watch", "hostgroup", "view", "alias", "service", "period", NULL};
+        static char *const records[] = {"watch", "hostgroup", "view", "alias", "service", "period", nullptr};
         char *equals = strchr(line, '=');
         size_t n = strcspn(line, " \t=");
         const char *keyword = arena_strndup(&p->im->arena, line, n);
@@ -162,7 +162,7 @@ static void parse_line(struct mon_parser *p, char *line, struct input_location a
                 split_into_directive(p->im, p->open_hostgroup, line, at)->used = true;
                 return;
         }
-        p->open_hostgroup = NULL;
+        p->open_hostgroup = nullptr;
         if (equals && line + n + strspn(line + n, " \t") == equals && islower((unsigned char)line[0])) {
                 *equals = ' ';
                 split_into_directive(p->im, p->root, line, at);
@@ -193,8 +193,8 @@ static bool parse_line_marker(const char *line, struct input_location *at)
 
 struct directive *mon_parse_config(struct import *im, const char *path)
 {
-        struct mon_parser p = {.im = im,
-                               .root = directive_new(im, NULL, (struct input_location){path, 0}, 0, NULL)};
+        struct mon_parser p = {
+                .im = im, .root = directive_new(im, nullptr, (struct input_location){path, 0}, 0, nullptr)};
         char *text = import_read_file(im, path);
         struct input_location at = {path, 0}, begun = at;
         struct arena_string joined = {.arena = &im->arena};
@@ -216,7 +216,7 @@ struct directive *mon_parse_config(struct import *im, const char *path)
                         continue;
                 }
                 if (n == 0 && !joined.length) {
-                        p.open_hostgroup = NULL;
+                        p.open_hostgroup = nullptr;
                         /* Discard comments that a blank line follows, because they do not describe the next
                          * setting. */
                         directive_take_comments(&p.comment);
@@ -231,5 +231,5 @@ struct directive *mon_parse_config(struct import *im, const char *path)
                 parse_line(&p, arena_strndup(&im->arena, joined.text, joined.length), begun);
                 joined.length = 0;
         }
-        return im->failed ? NULL : p.root;
+        return im->failed ? nullptr : p.root;
 }

@@ -68,7 +68,7 @@ static void audit_report_omission(const struct audit_context *a, bool unsafe, co
 {
         const char *explanation = pcm_get_skip_reason(a->importer, e);
 
-        import_add_remark(a->im, unsafe ? REMARK_UNSAFE : REMARK_NOT_IMPORTED, e->location, NULL,
+        import_add_remark(a->im, unsafe ? REMARK_UNSAFE : REMARK_NOT_IMPORTED, e->location, nullptr,
                           "%s %.200s%s: %s", noun, element_attribute(e, "id"),
                           unsafe ? " is not imported" : "", explanation ? explanation : why);
 }
@@ -91,14 +91,14 @@ static void record_section_position(struct audit_context *a, const struct import
 static void index_output_sections(struct audit_context *a)
 {
         for (const struct import_item *top = a->im->root.first; top; top = top->next) {
-                struct audit_group *group = NULL;
+                struct audit_group *group = nullptr;
                 int position = 0;
                 if (strcmp(top->keyword, "group") == 0) {
                         group = arena_alloc(&a->im->arena, sizeof(*group));
                         group->item = top;
                         arena_map_put(&a->groups, top->title, group);
                 }
-                record_section_position(a, top, NULL, 0);
+                record_section_position(a, top, nullptr, 0);
                 for (const struct import_item *i = top->first; i; i = i->next)
                         record_section_position(a, i, group, position++);
         }
@@ -156,7 +156,7 @@ static bool is_same_device(const struct audit_position *place, const char *devic
         static const char link[] = "/dev/drbd/by-res/";
         const struct import_item *drbd = import_find_item(place->group->item, "drbd");
         const char *resource =
-                drbd ? element_parameter((struct directive *)drbd->origin, "drbd_resource") : NULL;
+                drbd ? element_parameter((struct directive *)drbd->origin, "drbd_resource") : nullptr;
 
         if (!resource || !text_starts_with(device, link))
                 return import_has_value(place->section, "device", device) ||
@@ -196,14 +196,15 @@ static void audit_parameters(const struct audit_context *a, struct directive *e,
                         if (parameters && *name &&
                             !is_parameter_preserved(place, name, element_parameter(e, name)))
                                 import_add_remark(
-                                        a->im, REMARK_UNSAFE, pair->location, NULL,
+                                        a->im, REMARK_UNSAFE, pair->location, nullptr,
                                         "parameter %.60s of resource %.200s is not imported: the name or the "
                                         "value of the parameter is not valid in haven.conf",
                                         name, id);
                 }
                 if (conditional)
                         import_add_remark(
-                                a->im, parameters ? REMARK_UNSAFE : REMARK_NOT_IMPORTED, set->location, NULL,
+                                a->im, parameters ? REMARK_UNSAFE : REMARK_NOT_IMPORTED, set->location,
+                                nullptr,
                                 "rules and id-ref references in the %s of resource %.200s are not evaluated by "
                                 "the importer; check that the imported values are the ones that you need",
                                 parameters ? "parameters" : "meta attributes", id);
@@ -219,20 +220,20 @@ static void audit_unsupported_features(const struct audit_context *a, struct dir
         if (text_list_contains("controld,dlm,o2cb,clvm,clvmd,cmirrord,lvmlockd,cman", type) ||
             (fstype && text_list_contains("gfs,gfs2,ocfs2", fstype)))
                 import_add_remark(
-                        a->im, REMARK_UNSAFE, e->location, NULL,
+                        a->im, REMARK_UNSAFE, e->location, nullptr,
                         "resource %.200s needs the distributed lock manager (DLM), which haven does not support; keep Pacemaker for "
                         "cluster file systems and clustered LVM, or use a file system that one node mounts at a time",
                         element_attribute(e, "id"));
         if (element_nvpair_value(e, "meta_attributes", "remote-node"))
                 import_add_remark(
-                        a->im, REMARK_UNSAFE, e->location, NULL,
+                        a->im, REMARK_UNSAFE, e->location, nullptr,
                         "node %.60s is not imported: haven runs resource %.200s, but does not support Pacemaker's guest nodes and "
                         "manages nothing inside the guest",
                         element_nvpair_value(e, "meta_attributes", "remote-node"),
                         element_attribute(e, "id"));
         if (element_is_remote(e))
                 import_add_remark(
-                        a->im, REMARK_UNSAFE, e->location, NULL,
+                        a->im, REMARK_UNSAFE, e->location, nullptr,
                         "node %.60s is not imported: haven does not support Pacemaker Remote; install haven on that machine, "
                         "and add a 'node' section for it",
                         element_attribute(e, "id"));
@@ -281,7 +282,7 @@ static const struct item_value *get_setting_values(const struct audit_group *g, 
 {
         const struct import_item *i = import_find_item(g->item, word);
 
-        return i ? i->value : NULL;
+        return i ? i->value : nullptr;
 }
 
 static bool runs_everywhere(const struct audit_group *g)
@@ -445,13 +446,13 @@ static size_t collect_constraint_members(struct audit_context *a, const struct d
                         term[1].qualifier = term[0].qualifier;
                 count = 2;
         }
-        for (const struct directive *set = count ? NULL : e->first; set; set = set->next, number++)
+        for (const struct directive *set = count ? nullptr : e->first; set; set = set->next, number++)
                 for (const struct directive *ref = set->first; ref; ref = ref->next) {
                         if (count == CONSTRAINT_MEMBERS_MAX)
                                 return count + 1;
                         term[count++] = (struct constraint_member){
                                 element_attribute(ref, "id"),
-                                element_attribute(set, order ? "action" : "role"), set, number, NULL};
+                                element_attribute(set, order ? "action" : "role"), set, number, nullptr};
                 }
         for (size_t i = 0; i < count; i++)
                 term[i].position = audit_locate_resource(a, term[i].id);
@@ -521,7 +522,7 @@ static void audit_order_or_colocation(struct audit_context *a, const struct dire
 
         for (size_t i = 0; readable && i < count; i++)
                 for (size_t k = i + 1; k < count && worst != CONSTRAINT_LOST_UNSAFE; k++) {
-                        const char *pair_why = NULL;
+                        const char *pair_why = nullptr;
                         enum constraint_loss loss =
                                 audit_constraint_for_pair(a, e, &term[i], &term[k], &pair_why);
                         why = loss > worst ? pair_why : why;
@@ -577,7 +578,7 @@ static void audit_location(struct audit_context *a, const struct directive *e)
                                      : e->first ? CONSTRAINT_KEPT
                                                 : CONSTRAINT_LOST_HARMLESS;
 
-        for (const struct directive *rule = has_node ? NULL : e->first; rule; rule = rule->next) {
+        for (const struct directive *rule = has_node ? nullptr : e->first; rule; rule = rule->next) {
                 enum constraint_loss loss = audit_location_score(a, e, rule, place);
                 worst = loss > worst ? loss : worst;
         }
@@ -639,9 +640,9 @@ static bool is_device_stopped(const struct audit_context *a, const struct direct
         const struct pcm_top_resource *top =
                 arena_map_get(&a->importer->top_resource_by_id, element_attribute(device, "id"));
 
-        for (const struct pcm_member *m = top ? top->member : NULL; m; m = m->next) {
+        for (const struct pcm_member *m = top ? top->member : nullptr; m; m = m->next) {
                 const char *role =
-                        m->element == device ? pcm_meta_attribute(a->importer, m, "target-role") : NULL;
+                        m->element == device ? pcm_meta_attribute(a->importer, m, "target-role") : nullptr;
                 if (role)
                         return strcasecmp(role, "stopped") == 0;
         }
@@ -683,10 +684,10 @@ static void audit_fencing_level(const struct audit_context *a, const struct dire
 
         for (int n = 0; n < a->importer->node_count; n++) {
                 int matches = pcm_fencing_level_matches(a->importer, level, n);
-                char *copy = arena_strdup(&a->im->arena, devices), *save = NULL;
+                char *copy = arena_strdup(&a->im->arena, devices), *save = nullptr;
                 if (matches < 0) {
                         import_add_remark(
-                                a->im, REMARK_UNSAFE, level->location, NULL,
+                                a->im, REMARK_UNSAFE, level->location, nullptr,
                                 "fencing level %.10s (%.200s) is not imported: its target is a node attribute that no node has, or "
                                 "an unsupported pattern; set 'level' in the 'fence' sections",
                                 index, devices);
@@ -694,10 +695,10 @@ static void audit_fencing_level(const struct audit_context *a, const struct dire
                 }
                 if (!matches || is_fencing_level_overridden(a, level, n))
                         continue;
-                for (char *id = strtok_r(copy, ", ", &save); id; id = strtok_r(NULL, ", ", &save))
+                for (char *id = strtok_r(copy, ", ", &save); id; id = strtok_r(nullptr, ", ", &save))
                         if (!has_fence_section(a, n, id, index))
                                 import_add_remark(
-                                        a->im, REMARK_UNSAFE, level->location, NULL,
+                                        a->im, REMARK_UNSAFE, level->location, nullptr,
                                         "in the new configuration, fencing level %.10s of node %s does not include fence device "
                                         "%.200s; to keep the fencing order, give that node a 'fence' section for the device with the "
                                         "matching 'level'",
@@ -708,7 +709,7 @@ static void audit_fencing_level(const struct audit_context *a, const struct dire
 static void audit_on_fail(struct audit_context *a, struct directive *op)
 {
         const struct directive *resource = op->parent->parent;
-        const struct audit_position *place = resource ? audit_find_primitive(a, resource) : NULL;
+        const struct audit_position *place = resource ? audit_find_primitive(a, resource) : nullptr;
         const char *name = element_attribute(op, "name");
 
         if (!place || !place->group ||
@@ -717,7 +718,7 @@ static void audit_on_fail(struct audit_context *a, struct directive *op)
                 return;
         if (strcmp(name, "monitor") != 0 || !import_has_value(place->group->item, "on-failure", "fence"))
                 import_add_remark(
-                        a->im, REMARK_UNSAFE, op->location, NULL,
+                        a->im, REMARK_UNSAFE, op->location, nullptr,
                         "resource %.200s: haven does not fence a node when the %.30s operation fails (on-fail = fence); it stops the "
                         "group there and fails it over. Check the group's 'on-failure' and 'on-stop-failure' settings",
                         element_attribute(resource, "id"), name);
@@ -763,9 +764,9 @@ static void audit_fencing_coverage(const struct audit_context *a)
         bool arbiter = has_arbiter(a, "fence"), covered = true;
 
         for (int n = 0; n < p->node_count; n++)
-                if (!has_fence_section(a, n, NULL, NULL) && !has_watchdog_self_fencing(a)) {
+                if (!has_fence_section(a, n, nullptr, nullptr) && !has_watchdog_self_fencing(a)) {
                         import_add_remark(
-                                a->im, REMARK_UNSAFE, p->location, NULL,
+                                a->im, REMARK_UNSAFE, p->location, nullptr,
                                 "the original configuration uses fencing, but no fence device of the new configuration can fence node %s%s",
                                 p->node[n],
                                 p->node_count == 2 && !arbiter
@@ -777,7 +778,7 @@ static void audit_fencing_coverage(const struct audit_context *a)
         for (const struct import_item *g = a->im->root.first; g && covered && !arbiter; g = g->next)
                 if (is_section(g, "group") && can_start_without_fencing(a, g))
                         import_add_remark(
-                                a->im, REMARK_UNSAFE, p->location, NULL,
+                                a->im, REMARK_UNSAFE, p->location, nullptr,
                                 "group %s can fail over before the failed node has been fenced; to make "
                                 "failover wait for fencing, set 'exclusive = data' in the group",
                                 g->title);
@@ -794,12 +795,12 @@ static void audit_quorum(const struct audit_context *a)
                 return;
         if (p->quorum_device.file)
                 import_add_remark(
-                        a->im, REMARK_UNSAFE, p->quorum_device, NULL,
+                        a->im, REMARK_UNSAFE, p->quorum_device, nullptr,
                         "the quorum device is not imported, so a network partition can cause a group to run on "
                         "both sides (split brain); add 'arbiter witness'");
         else if (p->node_count > 2)
                 import_add_remark(
-                        a->im, REMARK_UNSAFE, p->location, NULL,
+                        a->im, REMARK_UNSAFE, p->location, nullptr,
                         "if the %d nodes split into equal halves, Pacemaker stops all resources, but haven can "
                         "run a group in both halves (split brain); add an arbiter, such as 'arbiter witness'",
                         p->node_count);
@@ -820,7 +821,7 @@ static void audit_fencing(struct audit_context *a)
                         audit_fencing_level(a, e);
                 } else if (element_has_name(e, "fencing-level")) {
                         import_add_remark(
-                                a->im, REMARK_NOT_IMPORTED, e->location, NULL,
+                                a->im, REMARK_NOT_IMPORTED, e->location, nullptr,
                                 "the fencing topology is not imported, because fencing is disabled in the "
                                 "original configuration");
                 } else if (element_has_name(e, "op") && enabled) {
@@ -829,7 +830,7 @@ static void audit_fencing(struct audit_context *a)
         if (watchdog && (watchdog[0] == '-' || pcm_convert_duration(a->im, watchdog)) && enabled &&
             !devices && !has_watchdog_self_fencing(a))
                 import_add_remark(
-                        a->im, REMARK_UNSAFE, p->location, NULL,
+                        a->im, REMARK_UNSAFE, p->location, nullptr,
                         "watchdog fencing (stonith-watchdog-timeout = %.30s) is not sufficient for an even number of "
                         "nodes, because both sides of a network partition can keep running. Add 'arbiter witness', "
                         "and set 'exclusive = data' in the groups, so that failover waits until the watchdog has "
@@ -837,7 +838,7 @@ static void audit_fencing(struct audit_context *a)
                         watchdog);
         if (enabled && !devices && !import_find_item(&a->im->root, "watchdog"))
                 import_add_remark(
-                        a->im, REMARK_CHANGED, p->location, NULL,
+                        a->im, REMARK_CHANGED, p->location, nullptr,
                         "the Pacemaker configuration has no fence device and does not disable fencing, "
                         "so Pacemaker would start no resources; haven will run the resources without "
                         "fencing");
@@ -847,7 +848,7 @@ static void audit_fencing(struct audit_context *a)
                 audit_fencing_coverage(a);
                 if (p->quorum_device.file)
                         import_add_remark(
-                                a->im, REMARK_NOT_IMPORTED, p->quorum_device, NULL,
+                                a->im, REMARK_NOT_IMPORTED, p->quorum_device, nullptr,
                                 "the quorum device is not imported; haven's equivalent is an 'arbiter "
                                 "witness' section");
                 return;
@@ -867,7 +868,7 @@ void pcm_audit_import(const struct pcm_importer *p)
                         audit_resource(&a, e);
                 else if (element_has_name(e, "unreadable"))
                         import_add_remark(
-                                a.im, REMARK_UNSAFE, e->location, NULL,
+                                a.im, REMARK_UNSAFE, e->location, nullptr,
                                 "lines that begin with '%s' are not read, so any resources or constraints "
                                 "that they define are missing; import the output of 'cibadmin -Q' or 'pcs "
                                 "cluster cib' instead",

@@ -66,9 +66,9 @@ static void for_each_pair_across_sets(struct pcm_importer *p, const struct direc
         int count = 0;
 
         for (const struct directive *a = all_a || !order ? set->first : set->last; a;
-             a = all_a ? a->next : NULL)
+             a = all_a ? a->next : nullptr)
                 for (const struct directive *b = all_b || order ? next->first : next->last;
-                     b && count++ < GROUPS_MAX * GROUPS_MAX; b = all_b ? b->next : NULL)
+                     b && count++ < GROUPS_MAX * GROUPS_MAX; b = all_b ? b->next : nullptr)
                         on_pair(p, e, e, side_from_resource_ref(p, a, order),
                                 side_from_resource_ref(p, b, order));
 }
@@ -119,7 +119,7 @@ static const char *unsupported_order_reason(const struct directive *e, struct co
                        "move the addresses into the group of the promotable resource, where they stay until the demotion has ended";
         if (pcm_is_stop_action(a.qualifier) && pcm_is_false(element_attribute(e, "symmetrical")))
                 return "haven always stops groups in the reverse of their start order";
-        return NULL;
+        return nullptr;
 }
 
 static const char *unsupported_colocation_reason(const struct directive *e, double score,
@@ -138,7 +138,7 @@ static const char *unsupported_colocation_reason(const struct directive *e, doub
                 return "the clone became a group that runs on every node, and such a group cannot follow another group to one node";
         if (score < 0 && *element_attribute(e, "node-attribute"))
                 return "the constraint compares a node attribute, but haven's 'apart' only keeps groups on different nodes";
-        return NULL;
+        return nullptr;
 }
 
 static void add_constraint_edge(struct pcm_importer *p, struct pcm_constraint_edge **list,
@@ -221,12 +221,12 @@ static const char *unsupported_restart_with_reason(const struct pcm_importer *p,
         if (first.unit->promotable && !TEXT_IS_ONE_OF_NOCASE(first.qualifier, "promote", "demote"))
                 return "waits for the promoted instance, whereas Pacemaker waits only until the instances have started";
         if (!first.unit->everywhere)
-                return NULL;
+                return nullptr;
         bool local = !import_find_item(first.unit->item, "instances");
         for (int n = 0; n < p->node_count; n++)
                 local &= import_has_value(first.unit->item, "nodes", p->node[n]) ||
                          !(import_has_value(then.unit->item, "nodes", p->node[n]) || then.unit->condition);
-        return local ? NULL : "waits for an instance on any node";
+        return local ? nullptr : "waits for an instance on any node";
 }
 
 static bool has_require_all_false(const struct directive *order)
@@ -264,7 +264,7 @@ static void convert_order_constraint(struct pcm_importer *p, const struct direct
         add_group_relation(p, then, optional || one_way || why ? "after" : "restart-with", first->title);
         if (has_require_all_false(e))
                 import_add_remark(
-                        p->im, REMARK_CHANGED, e->location, NULL,
+                        p->im, REMARK_CHANGED, e->location, nullptr,
                         "order %.100s: with require-all = false, Pacemaker waits for any one resource of a set, but haven waits for "
                         "all of them; remove the optional ones from the 'after' and 'restart-with' settings",
                         element_attribute(e, "id"));
@@ -295,7 +295,7 @@ static void convert_order_constraint(struct pcm_importer *p, const struct direct
 static void report_stricter_colocation(struct pcm_importer *p, const struct directive *e,
                                        struct constraint_side a, struct constraint_side b)
 {
-        const char *why = NULL, *attribute = element_attribute(e, "node-attribute");
+        const char *why = nullptr, *attribute = element_attribute(e, "node-attribute");
 
         for (int i = 0; i < b.unit->node_count && !b.unit->everywhere; i++)
                 if (!import_has_value(a.unit->item, "nodes", p->node[b.unit->node[i]]))
@@ -319,7 +319,7 @@ static void report_stricter_colocation(struct pcm_importer *p, const struct dire
                         attribute);
         if (why)
                 import_add_remark(
-                        p->im, REMARK_CHANGED, e->location, NULL,
+                        p->im, REMARK_CHANGED, e->location, nullptr,
                         "colocation %.100s: %s. haven always runs groups %s and %s on the same node; check the result with 'haven prove'",
                         element_attribute(e, "id"), why, a.unit->item->title, b.unit->item->title);
 }
@@ -402,5 +402,5 @@ bool pcm_can_merge_addresses(const struct pcm_top_resource *top)
 void pcm_convert_constraints(struct pcm_importer *p)
 {
         for_each_constraint(p, convert_order_constraint, convert_colocation);
-        for_each_constraint(p, NULL, convert_colocated_stop);
+        for_each_constraint(p, nullptr, convert_colocated_stop);
 }

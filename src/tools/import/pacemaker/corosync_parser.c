@@ -51,7 +51,7 @@ static void parse_node_setting(struct import *im, struct corosync_node *node, co
 struct corosync_node *pcm_read_corosync(struct import *im, const char *path,
                                         struct input_location *ret_device)
 {
-        struct corosync_node *first = NULL, **end = &first, *open = NULL;
+        struct corosync_node *first = nullptr, **end = &first, *open = nullptr;
         char *text = import_read_file(im, path);
         int line_number = 0;
 
@@ -63,7 +63,7 @@ struct corosync_node *pcm_read_corosync(struct import *im, const char *path,
                         continue;
                 if ((brace = strchr(line, '{'))) {
                         *brace = '\0';
-                        open = NULL;
+                        open = nullptr;
                         if (strcmp(trim_whitespace(line), "device") == 0)
                                 *ret_device = (struct input_location){path, line_number};
                         if (strcmp(trim_whitespace(line), "node") == 0) {
@@ -73,13 +73,13 @@ struct corosync_node *pcm_read_corosync(struct import *im, const char *path,
                                 end = &open->next;
                         }
                 } else if (line[0] == '}') {
-                        open = NULL;
+                        open = nullptr;
                 } else if (open && (colon = strchr(line, ':'))) {
                         *colon = '\0';
                         parse_node_setting(im, open, trim_whitespace(line), trim_whitespace(colon + 1));
                 } else if (text_starts_with(line, "token") && line[5 + strspn(line + 5, " \t")] == ':') {
                         import_add_remark(
-                                im, REMARK_NOT_IMPORTED, (struct input_location){path, line_number}, NULL,
+                                im, REMARK_NOT_IMPORTED, (struct input_location){path, line_number}, nullptr,
                                 "token: haven chooses its own failure timeout; to keep this one, set 'dead' in the cluster section");
                 }
         }

@@ -47,7 +47,7 @@ static struct directive *find_or_add_child(struct crm_parser *c, struct directiv
 {
         struct directive *found = directive_lookup(in, name);
 
-        return found ? found : add_element(c, in, name, 0, NULL);
+        return found ? found : add_element(c, in, name, 0, nullptr);
 }
 
 static bool is_section_keyword(const char *word)
@@ -74,7 +74,7 @@ static void parse_sections(struct crm_parser *c, struct directive *in, size_t w)
                          * or "meta" section conditional. */
                         if (strcmp(c->word[w], "rule") == 0) {
                                 add_element(c, find_or_add_child(c, in, attribute_set_name(section)), "rule",
-                                            0, NULL);
+                                            0, nullptr);
                                 continue;
                         }
                         section = c->word[w];
@@ -159,7 +159,7 @@ static const char *parse_colon_label(struct crm_parser *c, size_t w)
 {
         size_t n = w < c->count ? strlen(c->word[w]) : 0;
 
-        return n && c->word[w][n - 1] == ':' ? arena_strndup(&c->im->arena, c->word[w], n - 1) : NULL;
+        return n && c->word[w][n - 1] == ':' ? arena_strndup(&c->im->arena, c->word[w], n - 1) : nullptr;
 }
 
 /* Returns the value of NAME=VALUE or $NAME=VALUE among the words from `w` to `end`, or "". */
@@ -275,7 +275,7 @@ static void parse_order_or_colocation(struct crm_parser *c, const char *name, co
                                          find_option_value(c, first, c->count, "symmetrical"),
                                          "node-attribute",
                                          find_option_value(c, first, c->count, "node-attribute")};
-        struct directive *e = add_element(c, c->root, name, 8, attribute), *set = NULL;
+        struct directive *e = add_element(c, c->root, name, 8, attribute), *set = nullptr;
         bool bracket = false, sequential = true, any = false;
         const char *action = "";
 
@@ -287,7 +287,7 @@ static void parse_order_or_colocation(struct crm_parser *c, const char *name, co
                         bracket = true;
                         sequential = is_sequential_set(c, w);
                         any = c->word[w][0] == '[';
-                        set = NULL;
+                        set = nullptr;
                 }
                 size_t n = strcspn(word, ":)]");
                 const char *value =
@@ -310,7 +310,7 @@ static void parse_order_or_colocation(struct crm_parser *c, const char *name, co
                 if (strpbrk(word, ")]")) {
                         bracket = any = false;
                         sequential = true;
-                        set = NULL;
+                        set = nullptr;
                 }
         }
 }
@@ -319,7 +319,7 @@ static void parse_order_or_colocation(struct crm_parser *c, const char *name, co
  * devices is one level. */
 static void parse_fencing_topology(struct crm_parser *c)
 {
-        struct directive *e = add_element(c, c->root, "fencing-topology", 0, NULL);
+        struct directive *e = add_element(c, c->root, "fencing-topology", 0, nullptr);
         const char *kind = "target-pattern", *target = ".", *pair[2] = {"", ""};
         int index = 0;
 
@@ -384,7 +384,8 @@ static void parse_statement(struct crm_parser *c)
 
         if (TEXT_IS_ONE_OF(word, "property", "rsc_defaults", "op_defaults"))
                 parse_sections(
-                        c, add_element(c, c->root, word[0] == 'p' ? "cluster_property_set" : word, 0, NULL),
+                        c,
+                        add_element(c, c->root, word[0] == 'p' ? "cluster_property_set" : word, 0, nullptr),
                         1);
         else if (strcmp(word, "node") == 0)
                 parse_node(c);
@@ -411,7 +412,7 @@ static void parse_statement(struct crm_parser *c)
         else if (TEXT_IS_ONE_OF(word, "xml", "pcs"))
                 add_element(c, c->root, "unreadable", 2, (const char *const[]){"keyword", word});
         else
-                add_element(c, c->root, c->word[0], 0, NULL);
+                add_element(c, c->root, c->word[0], 0, nullptr);
 }
 
 /* Splits the line into space-separated words. A quote can begin inside a word. */

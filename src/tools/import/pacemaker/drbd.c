@@ -27,7 +27,7 @@ struct drbd_file_settings {
                 const char *ip;
                 struct input_location location;
                 struct drbd_address *next;
-        } * address;
+        } *address;
 };
 
 struct pcm_disk {
@@ -45,8 +45,8 @@ static const char *next_token(struct import *im, const char **at)
         for (s += strspn(s, " \t\r\n"); *s == '#'; s += strspn(s, " \t\r\n"))
                 s += strcspn(s, "\n");
         if (!*s)
-                return NULL;
-        bool quoted = *s == '"', sign = strchr("{};", *s) != NULL;
+                return nullptr;
+        bool quoted = *s == '"', sign = strchr("{};", *s) != nullptr;
         s += quoted;
         size_t n = sign ? 1 : strcspn(s, quoted ? "\"" : " \t\r\n{};#");
         *at = s + n + (quoted && s[n]);
@@ -70,7 +70,7 @@ static void parse_drbd_address(struct import *im, struct drbd_file_settings *f, 
                 return;
         if (f->port && strcmp(f->port, colon + 1) != 0)
                 import_add_remark(
-                        im, REMARK_CHANGED, at, NULL,
+                        im, REMARK_CHANGED, at, nullptr,
                         "DRBD uses several ports, but haven uses port %.10s on both nodes; check the firewall rules",
                         f->port);
         f->port = f->port ? f->port : colon + 1;
@@ -85,15 +85,15 @@ static void report_drbd_option(struct import *im, const char *name, const char *
                 return;
         if (strcmp(name, "protocol") == 0)
                 import_add_remark(
-                        im, REMARK_NOT_IMPORTED, at, NULL,
+                        im, REMARK_NOT_IMPORTED, at, nullptr,
                         "protocol: haven always uses DRBD's protocol C, so each write waits for the other node's disk; check that the link is fast enough");
         else if (text_list_contains("shared-secret,cram-hmac-alg", name))
                 import_add_remark(
-                        im, REMARK_NOT_IMPORTED, at, NULL,
+                        im, REMARK_NOT_IMPORTED, at, nullptr,
                         "shared-secret and cram-hmac-alg: haven authenticates DRBD with its own secret, so a node that still uses this file cannot connect");
         else
                 import_add_remark(
-                        im, REMARK_NOT_IMPORTED, at, NULL,
+                        im, REMARK_NOT_IMPORTED, at, nullptr,
                         "DRBD option %.40s: the resource file that haven generates does not take this value",
                         name);
 }
@@ -111,7 +111,7 @@ static void parse_drbd_statement(struct import *im, struct drbd_file_settings *f
         } else if (strcmp(word[0], "device") == 0) {
                 bool minor = strcmp(word[count - 2], "minor") == 0;
                 f->device = minor ? arena_format(&im->arena, "/dev/drbd%s", last) : word[1];
-                f->alias = minor && count > 3 ? word[1] : NULL;
+                f->alias = minor && count > 3 ? word[1] : nullptr;
         } else if (TEXT_IS_ONE_OF(word[0], "meta-disk", "flexible-meta-disk")) {
                 f->meta = word[1];
         } else if (text_list_contains("address,floating", word[0]) ||
@@ -188,7 +188,7 @@ static int find_link(const struct pcm_importer *p, const char *address)
         for (int n = 0; n < p->node_count && ip_parse(address, &wanted) == 0; n++) {
                 const struct import_item *list = import_find_item(p->node_item[n], "address");
                 int link = 1;
-                for (const struct item_value *v = list ? list->value : NULL; v; v = v->next, link++)
+                for (const struct item_value *v = list ? list->value : nullptr; v; v = v->next, link++)
                         if (ip_parse(v->text, &ip) == 0 && ip_equal(&ip, &wanted))
                                 return link;
         }
@@ -260,15 +260,16 @@ struct directive *pcm_disk_element(const struct pcm_disk *disk)
 const char *pcm_canonical_drbd_device(const struct pcm_disk *disk, const char *device)
 {
         if (!disk || !device)
-                return NULL;
+                return nullptr;
         const struct drbd_file_settings *f = &disk->settings;
         const char *own = f->device ? f->device : "/dev/drbd0";
         size_t n = strlen(disk->udev_link);
         if (strncmp(device, disk->udev_link, n) == 0 &&
             (!device[n] || (device[n] == '/' && strcmp(device + n + 1, f->volume ? f->volume : "0") == 0)))
                 return own;
-        return (f->device && strcmp(device, own) == 0) || (f->alias && strcmp(device, f->alias) == 0) ? own
-                                                                                                      : NULL;
+        return (f->device && strcmp(device, own) == 0) || (f->alias && strcmp(device, f->alias) == 0)
+                       ? own
+                       : nullptr;
 }
 
 void pcm_convert_drbd_disk(struct pcm_importer *p, const struct pcm_top_resource *top)
@@ -304,12 +305,12 @@ static bool is_ordered_before(struct pcm_importer *p, struct pcm_top_resource *f
         const struct pcm_top_resource *clone =
                 from->disk
                         ? arena_map_get(&p->top_resource_by_id, element_attribute(from->disk->element, "id"))
-                        : NULL;
+                        : nullptr;
         for (const struct pcm_constraint_edge *edge = from->successors; edge; edge = edge->next)
                 if (is_ordered_before(p, edge->to, goal, depth + 1))
                         return true;
-        for (const struct pcm_constraint_edge *edge = clone && clone != from ? clone->successors : NULL; edge;
-             edge = edge->next)
+        for (const struct pcm_constraint_edge *edge = clone && clone != from ? clone->successors : nullptr;
+             edge; edge = edge->next)
                 if (is_ordered_before(p, edge->to, goal, depth + 1))
                         return true;
         return false;

@@ -23,14 +23,14 @@ struct directive *element_next(const struct directive *root, struct directive *e
                 return e->first;
         while (e != root && !e->next)
                 e = e->parent;
-        return e == root ? NULL : e->next;
+        return e == root ? nullptr : e->next;
 }
 
 /* Looks up the parameter or meta attribute `name`. Several attribute sets of the resource may define it. The
  * set with the highest score takes precedence. Among sets with equal scores, the first one does. */
 const char *element_nvpair_value(struct directive *resource, const char *in, const char *name)
 {
-        const char *value = NULL;
+        const char *value = nullptr;
         double best = 0;
 
         for (struct directive *set = directive_lookup(resource, in); set; set = directive_lookup_next(set)) {
@@ -157,24 +157,24 @@ static const char *convert_iso_duration(struct import *im, const char *text)
                              : *unit == 'M' && clock ? 60
                                                      : *unit == 'S';
                 if (!factor || n < 0 || n > INT32_MAX || seconds > INT32_MAX)
-                        return NULL;
+                        return nullptr;
                 seconds += n * factor;
                 text = unit + 1;
         }
-        return seconds ? arena_format(&im->arena, "%llds", seconds) : NULL;
+        return seconds ? arena_format(&im->arena, "%llds", seconds) : nullptr;
 }
 
 /* Converts a Pacemaker duration to haven's syntax. A number without a unit means seconds. */
 const char *pcm_convert_duration(struct import *im, const char *text)
 {
         if (!text)
-                return NULL;
+                return nullptr;
         if (text[0] == 'P')
                 return convert_iso_duration(im, text + 1);
         size_t n = strspn(text, "0123456789");
         const char *unit = text + n + strspn(text + n, " ");
         if (strspn(text, "0") == n)
-                return NULL;
+                return nullptr;
         unit = strncasecmp(unit, "ms", 2) == 0        ? "ms"
                : strncasecmp(unit, "us", 2) == 0      ? "us"
                : tolower((unsigned char)*unit) == 'm' ? "m"

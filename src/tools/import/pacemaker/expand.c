@@ -24,7 +24,7 @@ static struct directive *find_element_by_id(const struct cib_expansion *expansio
 {
         return *id ? arena_map_get(&expansion->by_id,
                                    arena_format(&expansion->importer->im->arena, "%s %s", element, id))
-                   : NULL;
+                   : nullptr;
 }
 
 /* Overrides an attribute. element_attribute() returns the first value of a name, so the new value is put at
@@ -62,7 +62,7 @@ static bool can_copy_element(const struct directive *source, const struct direct
         for (int depth = 0; e; e = e->parent)
                 if (e == source || ++depth > NESTING_MAX)
                         return false;
-        return source != NULL;
+        return source != nullptr;
 }
 
 static void resolve_reference(struct cib_expansion *expansion, struct directive *e)
@@ -166,7 +166,8 @@ static int location_selects_resource(const struct pcm_importer *p, const struct 
         }
         int found = 0;
         for (const struct directive *set = e->first; set; set = set->next)
-                for (const struct directive *ref = element_has_name(set, "resource_set") ? set->first : NULL;
+                for (const struct directive *ref = element_has_name(set, "resource_set") ? set->first
+                                                                                         : nullptr;
                      ref; ref = ref->next) {
                         const struct pcm_top_resource *named =
                                 arena_map_get(&p->top_resource_by_id, element_attribute(ref, "id"));

@@ -27,11 +27,11 @@ static bool element_is_sbd(const struct directive *e)
 static const char *read_sbd_setting(struct pcm_importer *p, const char *name)
 {
         static const char *const usual[] = {"/etc/sysconfig/sbd", "/etc/default/sbd"};
-        const char *found = NULL;
+        const char *found = nullptr;
 
         for (size_t i = 0; i < ARRAY_SIZE(usual) && !p->sbd_file; i++)
-                p->sbd_file = access(usual[i], R_OK) == 0 ? usual[i] : NULL;
-        char *text = p->sbd_file ? import_read_file(p->im, p->sbd_file) : NULL;
+                p->sbd_file = access(usual[i], R_OK) == 0 ? usual[i] : nullptr;
+        char *text = p->sbd_file ? import_read_file(p->im, p->sbd_file) : nullptr;
         for (char *line; text && (line = strsep(&text, "\n"));) {
                 line += strspn(line, " \t");
                 if (!text_starts_with(line, name) || line[strlen(name)] != '=')
@@ -41,7 +41,7 @@ static const char *read_sbd_setting(struct pcm_importer *p, const char *name)
                 found = arena_strndup(&p->im->arena, line + quoted,
                                       strcspn(line + quoted, quoted ? "\"'" : " \t"));
         }
-        return found && *found ? found : NULL;
+        return found && *found ? found : nullptr;
 }
 
 static void pcm_convert_watchdog(struct pcm_importer *p)
@@ -49,7 +49,7 @@ static void pcm_convert_watchdog(struct pcm_importer *p)
         if (p->has_watchdog)
                 return;
         const char *device = read_sbd_setting(p, "SBD_WATCHDOG_DEV");
-        struct import_item *w = import_add_section(p->im, NULL, "watchdog", NULL);
+        struct import_item *w = import_add_section(p->im, nullptr, "watchdog", nullptr);
         if (device && strcmp(device, "/dev/watchdog") != 0)
                 import_set_value(p->im, w, "device", "%s", device);
         p->has_watchdog = true;
@@ -96,7 +96,7 @@ static void pcm_convert_sbd_device(struct pcm_importer *p, struct import_item *f
         pcm_convert_watchdog(p);
         if (p->node_count % 2 || p->arbiter)
                 return;
-        p->arbiter = import_add_section(im, NULL, "arbiter", "disk");
+        p->arbiter = import_add_section(im, nullptr, "arbiter", "disk");
         import_set_value(im, p->arbiter, "device", "%s", device);
         import_add_remark(
                 im, REMARK_CHANGED, e->location, p->arbiter,
@@ -168,7 +168,7 @@ static const char *find_fence_agent(struct pcm_importer *p, const struct directi
                         "agent of the package fence-agents");
         else
                 return plugin;
-        return NULL;
+        return nullptr;
 }
 
 /* --- the nodes that a device fences --- */
@@ -176,11 +176,11 @@ static const char *find_fence_agent(struct pcm_importer *p, const struct directi
 /* Parses a list of node names, or a list of NODE:PLUG pairs if `map` is set. */
 static void parse_host_list(struct pcm_importer *p, struct stonith_device *d, const char *text, bool map)
 {
-        char *copy = arena_format(&p->im->arena, "%s", text ? text : ""), *save = NULL;
+        char *copy = arena_format(&p->im->arena, "%s", text ? text : ""), *save = nullptr;
         const char *separators = map ? "; \t" : ",; \t";
 
-        for (char *w = strtok_r(copy, separators, &save); w; w = strtok_r(NULL, separators, &save)) {
-                char *plug = map ? strpbrk(w, ":=") : NULL;
+        for (char *w = strtok_r(copy, separators, &save); w; w = strtok_r(nullptr, separators, &save)) {
+                char *plug = map ? strpbrk(w, ":=") : nullptr;
                 if (plug)
                         *plug++ = '\0';
                 int n = pcm_find_node(p, w);
@@ -188,7 +188,7 @@ static void parse_host_list(struct pcm_importer *p, struct stonith_device *d, co
                         d->plug[n] = map ? plug : p->uname[n];
                 else
                         import_add_remark(
-                                p->im, REMARK_NOT_IMPORTED, d->element->location, NULL,
+                                p->im, REMARK_NOT_IMPORTED, d->element->location, nullptr,
                                 "host %.100s of fence device %s is not imported: %s", w, d->id,
                                 n < 0 ? "the host is not a node of the cluster"
                                       : "the host's entry in pcmk_host_map has no plug (outlet or port)");
@@ -281,7 +281,7 @@ static bool find_fence_targets(struct pcm_importer *p, struct stonith_device *d,
                 if (top->score[n] < 0) {
                         d->plug[n] = p->uname[n];
                         import_add_remark(
-                                p->im, REMARK_CHANGED, d->element->location, NULL,
+                                p->im, REMARK_CHANGED, d->element->location, nullptr,
                                 "fence device %s has no host list; the importer assumes that the device "
                                 "fences node %s, because a location constraint keeps the device away from "
                                 "that node",
@@ -306,7 +306,7 @@ static void assign_fencing_levels(struct pcm_importer *p, struct stonith_device 
                         d->levels[n] = 1U << ++last_level[n];
                 if (d->plug[n] && !d->levels[n])
                         import_add_remark(
-                                p->im, REMARK_NOT_IMPORTED, d->element->location, NULL,
+                                p->im, REMARK_NOT_IMPORTED, d->element->location, nullptr,
                                 "fence device %s is not used for node %s: %s", d->id, p->node[n],
                                 defined ? "the fencing topology of that node does not list the device"
                                         : "the node already has nine fence devices, which is the maximum");
@@ -437,7 +437,7 @@ static void convert_device_parameter(struct pcm_importer *p, struct import_item 
                 return;
         if (text_starts_with(name, "pcmk_") || action)
                 import_add_remark(
-                        p->im, REMARK_NOT_IMPORTED, pair->location, NULL,
+                        p->im, REMARK_NOT_IMPORTED, pair->location, nullptr,
                         "parameter %.60s of fence device %s: %s", name, d->id,
                         strstr(name, "delay")
                                 ? "haven automatically delays fencing so that two nodes do not fence each "
@@ -510,7 +510,8 @@ static void add_fence_section(struct pcm_importer *p, const struct stonith_devic
                               const struct pcm_member *m, int level, unsigned nodes)
 {
         struct import *im = p->im;
-        struct import_item *f = import_add_section(im, NULL, "fence", import_unique_name(im, "fence", d->id));
+        struct import_item *f =
+                import_add_section(im, nullptr, "fence", import_unique_name(im, "fence", d->id));
 
         f->comment = d->element->comment;
         f->origin = d->element;
@@ -586,11 +587,11 @@ static void convert_fence_device(struct pcm_importer *p, const struct pcm_top_re
                 pcm_set_skip_reason(p, d.element,
                                     "location constraints prevent every node from using the device");
         } else if ((d.agent = find_fence_agent(p, d.element))) {
-                d.is_glue_plugin = fence_agent_plugin(d.agent) != NULL;
+                d.is_glue_plugin = fence_agent_plugin(d.agent) != nullptr;
                 d.is_external_ipmi = strcmp(element_attribute(d.element, "type"), "external/ipmi") == 0;
                 if (d.is_glue_plugin)
                         import_add_remark(
-                                p->im, REMARK_CHANGED, d.element->location, NULL,
+                                p->im, REMARK_CHANGED, d.element->location, nullptr,
                                 "fence device %s is a STONITH plugin; keep the package cluster-glue installed on all nodes",
                                 d.id);
                 pcm_set_skip_reason(p, d.element, "the device is not used for any node of the cluster");
@@ -611,7 +612,7 @@ static void add_majority_arbiter(struct pcm_importer *p)
         if (p->node_count % 2 || p->node_count < 4 || p->arbiter || p->quorum_device.file ||
             (policy && strcmp(policy, "ignore") == 0))
                 return;
-        p->arbiter = import_add_section(p->im, NULL, "arbiter", "majority");
+        p->arbiter = import_add_section(p->im, nullptr, "arbiter", "majority");
 }
 
 void pcm_convert_fencing(struct pcm_importer *p)
@@ -630,14 +631,14 @@ void pcm_convert_fencing(struct pcm_importer *p)
                 pcm_convert_watchdog(p);
         add_majority_arbiter(p);
         if (p->has_fencing && p->node_count == 2 && !p->arbiter) {
-                p->arbiter = import_add_section(p->im, NULL, "arbiter", "fence");
+                p->arbiter = import_add_section(p->im, nullptr, "arbiter", "fence");
                 import_add_remark(
                         p->im, REMARK_CHANGED, p->location, p->arbiter,
                         "fencing of a two-node cluster became 'arbiter fence': when a node stops responding, "
                         "all groups stop until that node has been fenced");
         } else if (p->has_fencing && p->node_count > 1) {
                 import_add_remark(
-                        p->im, REMARK_CHANGED, p->location, NULL,
+                        p->im, REMARK_CHANGED, p->location, nullptr,
                         "haven fences a failed node only if that node might still be running a group with "
                         "'exclusive = data', so the importer added that setting to the groups%s",
                         p->node_count % 2 || p->arbiter

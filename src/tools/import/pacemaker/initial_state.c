@@ -31,7 +31,7 @@ static void read_stopped_and_unmanaged(const struct pcm_importer *p, struct pcm_
                 stopped |= is_member_stopped(p, m);
                 if (stopped && element_is_sensor(m->element))
                         import_add_remark(
-                                p->im, REMARK_CHANGED, m->element->location, NULL,
+                                p->im, REMARK_CHANGED, m->element->location, nullptr,
                                 "resource %.100s is stopped in Pacemaker, but haven always runs the checks that replace it; "
                                 "remove those checks from the node sections if you do not want them",
                                 element_attribute(m->element, "id"));
@@ -49,7 +49,7 @@ void pcm_read_initial_states(struct pcm_importer *p)
                 p->standby |= 1U << n;
                 import_set_value(p->im, p->node_item[n], "initial-state", "standby");
                 import_add_remark(
-                        p->im, REMARK_CHANGED, p->node_element[n]->location, NULL,
+                        p->im, REMARK_CHANGED, p->node_element[n]->location, nullptr,
                         "node %s is in standby, and has 'initial-state = standby'; 'haven online %s' ends the standby",
                         p->node[n], p->node[n]);
         }
@@ -105,7 +105,7 @@ static void convert_stopped_member(struct pcm_importer *p, const struct pcm_top_
                 return;
         if (!pcm_can_be_independent(p, top, m)) {
                 import_add_remark(
-                        p->im, REMARK_NOT_IMPORTED, m->element->location, NULL,
+                        p->im, REMARK_NOT_IMPORTED, m->element->location, nullptr,
                         "target-role = Stopped of resource %.100s: haven starts the resource with group %s%s, because it manages data; remove "
                         "the resource from the group if it must stay stopped",
                         id, top->item->title, top->unmanaged ? " when the maintenance ends" : "");
@@ -130,7 +130,7 @@ static void convert_member_states(struct pcm_importer *p, const struct pcm_top_r
                 stopped |= is_member_stopped(p, m);
                 if (top->unmanaged && !is_unmanaged(p, m))
                         import_add_remark(
-                                p->im, REMARK_CHANGED, m->element->location, NULL,
+                                p->im, REMARK_CHANGED, m->element->location, nullptr,
                                 "placement of resource %.100s: Pacemaker manages the resource, but another resource of group %s is "
                                 "unmanaged, so haven leaves the whole group in maintenance",
                                 element_attribute(m->element, "id"), top->item->title);
@@ -148,25 +148,25 @@ void pcm_convert_initial_state(struct pcm_importer *p, const struct pcm_top_reso
         const char *group = top->item->title;
 
         convert_member_states(p, top);
-        for (const struct pcm_constraint_edge *edge = top->stopped ? NULL : top->with; edge;
+        for (const struct pcm_constraint_edge *edge = top->stopped ? nullptr : top->with; edge;
              edge = edge->next)
                 if (edge->to->blocked && !edge->to->stopped && !edge->to->blocked_by_colocation &&
                     !top->prerequisites)
                         import_add_remark(
-                                p->im, REMARK_CHANGED, top->element->location, NULL,
+                                p->im, REMARK_CHANGED, top->element->location, nullptr,
                                 "placement of resource %.100s: the resource must run with %.100s, which waits for a stopped resource. "
                                 "Some releases of Pacemaker start the resource anyway, but haven does not",
                                 top->id, edge->to->id);
         if (top->promotable && top->blocked && !top->stopped)
                 import_add_remark(
-                        p->im, REMARK_CHANGED, top->element->location, NULL,
+                        p->im, REMARK_CHANGED, top->element->location, nullptr,
                         "placement of resource %.100s: the resource needs a stopped resource. Pacemaker might still run its "
                         "unpromoted instances, but haven might run no instance of group %s until that resource has started",
                         top->id, group);
         if (top->unmanaged) {
                 pcm_add_group_setting(p, top->item, "initial-state", "maintenance", false);
                 import_add_remark(
-                        p->im, REMARK_CHANGED, top->element->location, NULL,
+                        p->im, REMARK_CHANGED, top->element->location, nullptr,
                         "resource %.100s is not managed by Pacemaker, so group %s has 'initial-state = maintenance'; "
                         "'haven maintenance group %s off' makes haven manage it",
                         top->id, group, group);
@@ -174,7 +174,7 @@ void pcm_convert_initial_state(struct pcm_importer *p, const struct pcm_top_reso
                    (top->blocked_by_colocation && !depends_on_stopped_group(top))) {
                 pcm_add_group_setting(p, top->item, "initial-state", "stopped", false);
                 import_add_remark(
-                        p->im, REMARK_CHANGED, top->element->location, NULL,
+                        p->im, REMARK_CHANGED, top->element->location, nullptr,
                         "resource %.100s %s, so group %s has 'initial-state = stopped'; 'haven start %s' starts it",
                         top->id,
                         top->stopped && p->opt_in && !top->has_location

@@ -24,7 +24,7 @@ static bool is_for_promoted_role(const struct directive *e, const struct directi
 
 bool pcm_is_non_first_member(const struct pcm_top_resource *top, const char *id)
 {
-        for (const struct pcm_member *m = top->member ? top->member->next : NULL; m; m = m->next)
+        for (const struct pcm_member *m = top->member ? top->member->next : nullptr; m; m = m->next)
                 if (element_has_value(m->element, "id", id))
                         return true;
         return false;
@@ -34,13 +34,13 @@ static void apply_location_score(struct pcm_importer *p, const struct directive 
                                  struct pcm_top_resource *top, int node, double score, bool promoted)
 {
         if (promoted && score < 0 && top->score[node] != -INFINITY)
-                import_add_remark(p->im, REMARK_CHANGED, e->location, NULL,
+                import_add_remark(p->im, REMARK_CHANGED, e->location, nullptr,
                                   "location %.100s bans only the promoted role, but haven runs no instance "
                                   "of %s on the banned nodes, not even an unpromoted one",
                                   element_attribute(e, "id"), top->id);
         if (score < 0 && pcm_is_non_first_member(top, element_attribute(e, "rsc")))
                 import_add_remark(
-                        p->im, REMARK_CHANGED, e->location, NULL,
+                        p->im, REMARK_CHANGED, e->location, nullptr,
                         "location %.100s bans only member %.100s, so Pacemaker can still run the earlier members of "
                         "the resource group on a banned node; haven keeps all of %.100s away from that node",
                         element_attribute(e, "id"), element_attribute(e, "rsc"), top->id);
@@ -53,7 +53,7 @@ static void apply_location_rule(struct pcm_importer *p, const struct directive *
 {
         double score = pcm_parse_score(element_attribute(rule, "score"));
         bool ban = score == -INFINITY;
-        const char *text = ban || score > 0 ? pcm_rule_to_condition(p, rule, ban) : NULL;
+        const char *text = ban || score > 0 ? pcm_rule_to_condition(p, rule, ban) : nullptr;
         struct pcm_condition *c = arena_alloc(&p->im->arena, sizeof(*c));
 
         *c = (struct pcm_condition){text, ban, 0, top->condition};
@@ -73,7 +73,7 @@ static void apply_location_rule(struct pcm_importer *p, const struct directive *
         }
         if (pcm_rule_tests_sensor(p, rule))
                 import_add_remark(
-                        p->im, REMARK_CHANGED, e->location, NULL,
+                        p->im, REMARK_CHANGED, e->location, nullptr,
                         "the rule of location %.100s is replaced by the 'check' sections of the nodes; if a check fails "
                         "on every node, haven keeps the groups running, whereas a ban in Pacemaker stops them",
                         element_attribute(e, "id"));
@@ -95,11 +95,11 @@ static void apply_location_constraint(struct pcm_importer *p, const struct direc
         top->has_location = true;
         if (text_starts_with(element_attribute(e, "id"), "cli-"))
                 import_add_remark(
-                        p->im, REMARK_CHANGED, e->location, NULL,
+                        p->im, REMARK_CHANGED, e->location, nullptr,
                         "the constraint %.100s was left behind by a manual move or ban in Pacemaker, and is now part of the group's "
                         "'nodes' setting; if it was meant to be temporary, correct that setting",
                         element_attribute(e, "id"));
-        for (struct directive *rule = *node ? NULL : e->first; rule; rule = rule->next)
+        for (struct directive *rule = *node ? nullptr : e->first; rule; rule = rule->next)
                 if (top->promotable || !is_for_promoted_role(e, rule))
                         apply_location_rule(p, e, top, rule);
         if (*node && n < 0) {
@@ -151,7 +151,7 @@ void pcm_compute_location_scores(struct pcm_importer *p)
                 if (element_has_name(e, "rsc_location")) {
                         apply_location_constraint(p, e);
                         understood &=
-                                arena_map_get(&p->top_resource_by_id, element_attribute(e, "rsc")) != NULL;
+                                arena_map_get(&p->top_resource_by_id, element_attribute(e, "rsc")) != nullptr;
                 }
         for (struct pcm_top_resource *top = p->unit; top && p->opt_in; top = top->next) {
                 top->has_location |= !understood;
@@ -186,7 +186,7 @@ void pcm_report_score_ties(struct pcm_importer *p)
                         arena_string_append(&names, "%s%.100s", names.text ? ", " : "", top->id);
         if (names.text)
                 import_add_remark(
-                        p->im, REMARK_CHANGED, p->location, NULL,
+                        p->im, REMARK_CHANGED, p->location, nullptr,
                         "several nodes have equal scores for %s: Pacemaker chooses among such nodes by their current "
                         "load, but haven follows the fixed order of the group's 'nodes' setting; list the preferred "
                         "node first in that setting",

@@ -80,7 +80,7 @@ void pcm_convert_optional_members(struct pcm_importer *p, const struct pcm_top_r
                         continue;
                 if (!ignored && !can_rest_be_independent(p, top, m)) {
                         import_add_remark(
-                                p->im, REMARK_NOT_IMPORTED, m->element->location, NULL,
+                                p->im, REMARK_NOT_IMPORTED, m->element->location, nullptr,
                                 "critical = false or influence = false of resource %.100s: the resource cannot be optional, because data or other "
                                 "resources depend on it, so its failure can move the resources that it runs with",
                                 id);
@@ -113,7 +113,7 @@ static bool is_independent(const struct import_item *section)
  * and a service. Returns NULL if the group has no service. */
 static struct import_item *find_end_of_core(const struct pcm_importer *p, const struct pcm_top_resource *top)
 {
-        struct import_item *end = NULL;
+        struct import_item *end = nullptr;
         bool has_service = false;
 
         for (const struct pcm_member *m = top->member; m; m = m->next) {
@@ -126,7 +126,7 @@ static struct import_item *find_end_of_core(const struct pcm_importer *p, const 
                                !config_ocf_manages_disk(element_ocf_agent(p->im, m->element)) &&
                                !strstr(section->title, ".mount");
         }
-        return has_service ? end : NULL;
+        return has_service ? end : nullptr;
 }
 
 static void copy_group_settings(struct pcm_importer *p, const struct import_item *from,
@@ -151,11 +151,11 @@ static struct import_item *split_group(struct pcm_importer *p, struct import_ite
         struct import_item *dependent = import_add_section(
                 p->im, &holder, "group", import_unique_name(p->im, "group", element_attribute(first, "id")));
 
-        end->next = NULL;
+        end->next = nullptr;
         group->last = end;
         /* A resource that waits for a Pacemaker group waits for its last member. */
         for (struct import_item *other = p->im->root.first; other; other = other->next)
-                for (const char *const *word = (const char *const[]){"after", "restart-with", NULL}; *word;
+                for (const char *const *word = (const char *const[]){"after", "restart-with", nullptr}; *word;
                      word++)
                         if (import_has_value(other, *word, group->title))
                                 import_append_value(p->im, other, *word, dependent->title);
@@ -213,11 +213,11 @@ static bool is_storage(const struct pcm_importer *p, const struct import_item *s
 static void report_failed_member(struct pcm_importer *p, const struct import_item *group,
                                  const struct import_item *section, const char *difference)
 {
-        const struct directive *e = section ? section->origin : NULL;
+        const struct directive *e = section ? section->origin : nullptr;
 
         if (e)
                 import_add_remark(
-                        p->im, REMARK_CHANGED, e->location, NULL,
+                        p->im, REMARK_CHANGED, e->location, nullptr,
                         "if resource %.100s can start on no node, Pacemaker keeps the earlier members of "
                         "group %s running; %s",
                         element_attribute(e, "id"), group->title, difference);
@@ -225,7 +225,7 @@ static void report_failed_member(struct pcm_importer *p, const struct import_ite
 
 void pcm_report_failed_members(struct pcm_importer *p, const struct pcm_top_resource *top)
 {
-        const struct import_item *group = top->item, *stops_all = NULL, *is_held = NULL;
+        const struct import_item *group = top->item, *stops_all = nullptr, *is_held = nullptr;
         bool may_hold = !top->everywhere && (!import_find_item(group, "on-failure") ||
                                              import_has_value(group, "on-failure", "ignore"));
         bool has_storage = import_find_item(group, "drbd"), has_earlier = has_storage;

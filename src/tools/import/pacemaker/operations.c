@@ -16,7 +16,7 @@ static struct directive *first_operation(struct directive *e)
 {
         const struct directive *operations = directive_lookup(e, "operations");
 
-        return operations ? operations->first : NULL;
+        return operations ? operations->first : nullptr;
 }
 
 /* Returns the value of the option `name` in the Pacemaker operation `op`, ignoring op_defaults. Returns "" if
@@ -84,7 +84,7 @@ static void convert_timeout(struct pcm_importer *p, struct import_item *r, struc
  * check level of all monitors is used. */
 static void convert_monitor(struct pcm_importer *p, struct import_item *r, struct directive *e)
 {
-        struct directive *monitor = NULL;
+        struct directive *monitor = nullptr;
         int level = 0;
 
         for (struct directive *op = first_operation(e); op; op = op->next) {
@@ -125,17 +125,17 @@ static bool has_edge_to_resource(const struct pcm_constraint_edge *link, const s
 {
         while (link && pcm_merge_target_or_self(link->to) != pcm_merge_target_or_self(top))
                 link = link->next;
-        return link != NULL;
+        return link != nullptr;
 }
 
 /* Returns the group's resource if it is the only one and has the type ocf, or NULL. */
 static struct import_item *find_sole_ocf_resource(const struct import_item *group)
 {
-        struct import_item *found = NULL;
+        struct import_item *found = nullptr;
 
         for (struct import_item *i = group->first; i; i = i->next) {
                 if (i->is_section && (found || strcmp(i->keyword, "ocf") != 0))
-                        return NULL;
+                        return nullptr;
                 found = i->is_section ? i : found;
         }
         return found;
@@ -154,7 +154,7 @@ static const char *unsupported_migration_reason(const struct pcm_importer *p,
                     (has_edge_to_resource(top->with, o) ||
                      has_edge_to_resource(top->colocated_dependents, o)))
                         return "the resource needs another one that moves with it";
-        return NULL;
+        return nullptr;
 }
 
 bool pcm_convert_migration(struct pcm_importer *p, const struct pcm_top_resource *top)
@@ -172,7 +172,7 @@ bool pcm_convert_migration(struct pcm_importer *p, const struct pcm_top_resource
                 }
                 if (obstacle)
                         import_add_remark(
-                                p->im, REMARK_NOT_IMPORTED, m->element->location, NULL,
+                                p->im, REMARK_NOT_IMPORTED, m->element->location, nullptr,
                                 "allow-migrate = true of resource %.100s: %s, so a switchover stops the resource and starts it on the other node",
                                 element_attribute(m->element, "id"), obstacle);
         }
@@ -217,7 +217,7 @@ static const char *merge_monitor_actions(const struct pcm_importer *p, const str
 bool pcm_ignores_member_failure(const struct pcm_importer *p, const struct pcm_top_resource *top,
                                 const struct pcm_member *m)
 {
-        const char *own = merge_monitor_actions(p, m, NULL), *common = own;
+        const char *own = merge_monitor_actions(p, m, nullptr), *common = own;
 
         if (!own || strcmp(own, "ignore") != 0 || !pcm_can_be_independent(p, top, m))
                 return false;
@@ -232,7 +232,7 @@ bool pcm_ignores_member_failure(const struct pcm_importer *p, const struct pcm_t
  * the result is "restart". */
 static const char *choose_failure_action(const struct pcm_importer *p, const struct pcm_top_resource *top)
 {
-        const char *common = NULL;
+        const char *common = nullptr;
 
         for (const struct pcm_member *m = top->member; m; m = m->next)
                 if (!pcm_ignores_member_failure(p, top, m))
@@ -275,7 +275,7 @@ static void report_changed_on_fail(struct pcm_importer *p, const struct directiv
                        text_list_contains("restart,stop", wanted);
         if (!kept)
                 import_add_remark(
-                        p->im, REMARK_NOT_IMPORTED, op->location, NULL,
+                        p->im, REMARK_NOT_IMPORTED, op->location, nullptr,
                         "on-fail = %.30s of the %.30s operation of resource %.100s: haven has one failure action for "
                         "a whole group, and this group has '%s = %s'; change that setting if you need another action "
                         "(see haven-groups(5))",
@@ -286,7 +286,7 @@ static void report_changed_on_fail(struct pcm_importer *p, const struct directiv
 void pcm_convert_on_fail(struct pcm_importer *p, const struct pcm_top_resource *top)
 {
         const char *action = choose_failure_action(p, top), *on_stop = choose_stop_failure_action(p, top);
-        struct directive *disk = top->disk && !top->promotable ? pcm_disk_element(top->disk) : NULL;
+        struct directive *disk = top->disk && !top->promotable ? pcm_disk_element(top->disk) : nullptr;
 
         if (strcmp(action, "restart") != 0)
                 import_set_value(p->im, top->item, "on-failure", "%s", action);
@@ -298,6 +298,6 @@ void pcm_convert_on_fail(struct pcm_importer *p, const struct pcm_top_resource *
                             !(pcm_ignores_member_failure(p, top, m) && !operation_has_name(op, "stop") &&
                               text_list_contains("ignore,restart", get_on_fail_action(p, op))))
                                 report_changed_on_fail(p, m->element, op, action, on_stop);
-        for (struct directive *op = disk ? first_operation(disk) : NULL; op; op = op->next)
+        for (struct directive *op = disk ? first_operation(disk) : nullptr; op; op = op->next)
                 report_changed_on_fail(p, disk, op, action, on_stop);
 }

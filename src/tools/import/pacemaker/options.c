@@ -14,18 +14,18 @@
 
 static const char *find_nvpair_value(const struct directive *set, const char *name)
 {
-        for (struct directive *pair = set ? set->first : NULL; pair; pair = element_next(set, pair))
+        for (struct directive *pair = set ? set->first : nullptr; pair; pair = element_next(set, pair))
                 if (element_has_name(pair, "nvpair") && element_has_value(pair, "name", name) &&
                     !element_has_rule(pair->parent))
                         return element_attribute(pair, "value");
-        return NULL;
+        return nullptr;
 }
 
 /* Looks up a cluster-wide option, with caching. If the option is set more than once, the first value wins in
  * an XML CIB, and the last value wins in a script of crm commands. */
 static const char *find_cluster_option(const struct pcm_importer *p, const char *set, const char *name)
 {
-        const char *key = arena_format(&p->im->arena, "%s %s", set, name), *value = NULL;
+        const char *key = arena_format(&p->im->arena, "%s %s", set, name), *value = nullptr;
         const char **known = arena_map_get(p->options, key);
 
         if (known)
@@ -103,7 +103,7 @@ void pcm_read_resource_options(const struct pcm_importer *p, struct pcm_top_reso
  * failure of any member moves the whole group. */
 void pcm_convert_resource_options(struct pcm_importer *p, struct pcm_top_resource *top)
 {
-        const char *forgive = NULL;
+        const char *forgive = nullptr;
         double threshold = 0;
 
         if (top->no_failback)
@@ -136,14 +136,14 @@ static const char *property_remark_text(const struct pcm_importer *p, const char
                     "cluster-recheck-interval pe-error-series-max pe-input-series-max pe-warn-series-max "
                     "cluster-delay batch-limit dc-deadtime stop-all-resources maintenance-mode is-managed-default",
                     name))
-                return NULL;
+                return nullptr;
         if (strcmp(name, "no-quorum-policy") == 0)
                 return strcmp(value, "stop") == 0 || (strcmp(value, "ignore") == 0 && p->node_count <= 2)
-                               ? NULL
+                               ? nullptr
                                : "haven always stops the groups on nodes that have lost quorum";
         if (strcmp(name, "node-health-strategy") == 0)
                 return strcmp(value, "none") == 0
-                               ? NULL
+                               ? nullptr
                                : "haven ignores Pacemaker's health attributes; to move groups away from an unhealthy "
                                  "node, add a 'check' section to its node section";
         if (strcmp(name, "default-action-timeout") == 0)
@@ -158,27 +158,28 @@ static const char *property_remark_text(const struct pcm_importer *p, const char
 static const char *clone_option_remark_text(const struct pcm_importer *p, const struct pcm_top_resource *top,
                                             const char *name, const char *value)
 {
-        const struct import_item *nodes = top && top->item ? import_find_item(top->item, "nodes") : NULL;
+        const struct import_item *nodes = top && top->item ? import_find_item(top->item, "nodes") : nullptr;
         int count = 0;
 
         if (text_has_word("master-max promoted-max master-node-max promoted-node-max", name))
-                return atoi(value) == 1 ? NULL
+                return atoi(value) == 1 ? nullptr
                                         : "haven promotes exactly one instance of a promotable resource";
         if (strcmp(name, "clone-node-max") == 0)
-                return atoi(value) == 1 ? NULL
+                return atoi(value) == 1 ? nullptr
                                         : "haven runs exactly one instance of a cloned resource on each node";
         if (strcmp(name, "clone-min") == 0)
-                return atoi(value) <= 1 ? NULL : "haven starts dependent groups as soon as one instance runs";
+                return atoi(value) <= 1 ? nullptr
+                                        : "haven starts dependent groups as soon as one instance runs";
         if (strcmp(name, "globally-unique") == 0)
                 return pcm_is_true(value) ? "haven does not support unique clones; all instances of a cloned "
                                             "resource are identical"
-                                          : NULL;
-        for (const struct item_value *v = nodes ? nodes->value : NULL; v; v = v->next)
+                                          : nullptr;
+        for (const struct item_value *v = nodes ? nodes->value : nullptr; v; v = v->next)
                 count++;
         if (atoi(value) == 0 || atoi(value) >= (nodes ? count : p->node_count) ||
             (nodes && import_find_item(top->item, "instances")) ||
             (top && !top->everywhere && !top->promotable && atoi(value) == 1))
-                return NULL;
+                return nullptr;
         return "haven cannot limit the instances of a promotable clone, or of a clone with which other resources are colocated, "
                "and runs one on every node of the group; to run fewer instances, remove nodes from "
                "the group's 'nodes' setting";
@@ -195,9 +196,9 @@ static const char *meta_attribute_remark_text(const struct pcm_importer *p, cons
         if (text_has_word(
                     "resource-stickiness migration-threshold failure-timeout promotable interleave ordered notify priority is-managed maintenance allow-migrate critical",
                     name))
-                return NULL;
+                return nullptr;
         if (device && text_has_word("target-role provides clone-max", name))
-                return NULL;
+                return nullptr;
         if (text_has_word(
                     "clone-max clone-node-max master-max promoted-max master-node-max promoted-node-max clone-min globally-unique",
                     name))
@@ -205,11 +206,11 @@ static const char *meta_attribute_remark_text(const struct pcm_importer *p, cons
         if (strcmp(name, "target-role") == 0)
                 return pcm_role_is_unpromoted(value)
                                ? "haven always promotes one instance of a promotable resource"
-                               : NULL;
+                               : nullptr;
         if (strcmp(name, "allow_migrate") == 0)
                 return pcm_is_true(value)
                                ? "this spelling is obsolete; for live migration, rename the option to allow-migrate and repeat the import"
-                               : NULL;
+                               : nullptr;
         if (strcmp(name, "requires") == 0)
                 return strcmp(value, "unfencing") == 0
                                ? "in haven, a group waits for unfencing only if the group has 'exclusive = data' and a fence section has 'unfence = yes'"
@@ -218,7 +219,7 @@ static const char *meta_attribute_remark_text(const struct pcm_importer *p, cons
         if (strcmp(name, "container") == 0)
                 return "haven runs the resource on the node of its container, but does not restart the container when the resource fails";
         if (strcmp(name, "collocated") == 0 && !pcm_is_false(value))
-                return NULL;
+                return nullptr;
         return "haven has no equivalent; if you rely on this option, look for an alternative in haven-groups(5)";
 }
 
@@ -231,10 +232,10 @@ static const char *node_attribute_remark_text(const struct pcm_importer *p, cons
         if (strcmp(name, "maintenance") == 0)
                 return pcm_is_true(value)
                                ? "maintenance of a node is not a setting in haven; run 'haven maintenance node NODE on' instead"
-                               : NULL;
+                               : nullptr;
         if (strcmp(name, "standby") == 0 || arena_map_get(&p->attributes, name) ||
             text_starts_with(name, "master-"))
-                return NULL;
+                return nullptr;
         return "this node attribute was not copied, which matters only if a resource agent reads it; "
                "location rules that test the attribute were converted into the groups' 'nodes' settings";
 }
@@ -242,7 +243,7 @@ static const char *node_attribute_remark_text(const struct pcm_importer *p, cons
 static void report_nvpair_if_not_imported(struct pcm_importer *p, const struct directive *pair)
 {
         const char *name = element_attribute(pair, "name"), *value = element_attribute(pair, "value"),
-                   *advice = NULL, *of = "";
+                   *advice = nullptr, *of = "";
         const struct directive *set = pair->parent, *owner = set;
 
         while (owner->parent && !element_has_name(owner, "cluster_property_set") &&
@@ -259,7 +260,7 @@ static void report_nvpair_if_not_imported(struct pcm_importer *p, const struct d
                         "the value, set its equivalent in the new configuration by hand";
         } else if (element_has_name(owner, "op_defaults")) {
                 advice = text_has_word("timeout on-fail record-pending", name)
-                                 ? NULL
+                                 ? nullptr
                                  : "haven has no equivalent of this operation default";
         } else if (element_has_name(owner, "cluster_property_set")) {
                 advice = property_remark_text(p, name, value);
@@ -277,19 +278,19 @@ static void report_nvpair_if_not_imported(struct pcm_importer *p, const struct d
                         advice = meta_attribute_remark_text(p, owner, name, value);
                 else if (pcm_is_legacy_meta_attribute(name))
                         import_add_remark(
-                                p->im, REMARK_NOT_IMPORTED, pair->location, NULL,
+                                p->im, REMARK_NOT_IMPORTED, pair->location, nullptr,
                                 "parameter %.60s%s: Pacemaker 2.0 and later ignore this option too, because it is not among the meta "
                                 "attributes; if an older release applies it, move it there and repeat the import",
                                 name, of);
                 else if (element_is_container(owner)) /* Omit the value, which might be a secret. */
                         import_add_remark(
-                                p->im, REMARK_NOT_IMPORTED, pair->location, NULL,
+                                p->im, REMARK_NOT_IMPORTED, pair->location, nullptr,
                                 "parameter %.60s%s: in haven, the resources of a group or clone do not "
                                 "inherit parameters; set the parameter in each resource",
                                 name, of);
         }
         if (advice)
-                import_add_remark(p->im, REMARK_NOT_IMPORTED, pair->location, NULL, "%.60s = %.60s%s: %s",
+                import_add_remark(p->im, REMARK_NOT_IMPORTED, pair->location, nullptr, "%.60s = %.60s%s: %s",
                                   name, secret_is_sensitive_name(name) ? REDACT_PLACEHOLDER : value, of,
                                   advice);
 }

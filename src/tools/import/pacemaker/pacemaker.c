@@ -43,7 +43,7 @@ void pcm_add_group_setting(struct pcm_importer *p, struct import_item *group, co
                            const char *value, bool list)
 {
         struct import_item added = {.is_section = true}, *in = import_find_item(group, word) ? group : &added,
-                           *last = NULL;
+                           *last = nullptr;
 
         if (list)
                 import_append_value(p->im, in, word, value);
@@ -61,7 +61,7 @@ static void add_node(struct pcm_importer *p, const char *name, const struct coro
         int first = 0;
 
         if (p->node_count == NODES_MAX) {
-                import_add_remark(im, REMARK_UNSAFE, at, NULL,
+                import_add_remark(im, REMARK_UNSAFE, at, nullptr,
                                   "node %.60s is not imported: haven supports at most %d nodes", name,
                                   NODES_MAX);
                 return;
@@ -69,7 +69,7 @@ static void add_node(struct pcm_importer *p, const char *name, const struct coro
         while (known && first < LINKS_MAX - 1 && !known->address[first])
                 first++;
         struct import_item *node = import_add_node(im, import_unique_node_name(im, name, at),
-                                                   known ? known->address[first] : NULL, at);
+                                                   known ? known->address[first] : nullptr, at);
         for (int i = first + 1; known && i < LINKS_MAX; i++)
                 if (known->address[i])
                         import_append_value(im, node, "address", known->address[i]);
@@ -97,7 +97,7 @@ static void collect_nodes(struct pcm_importer *p)
                 e->used = true;
                 if (element_has_value(e, "type", "remote")) {
                         import_add_remark(
-                                p->im, REMARK_UNSAFE, e->location, NULL,
+                                p->im, REMARK_UNSAFE, e->location, nullptr,
                                 "node %.60s is not imported: haven does not support Pacemaker Remote; install haven on that machine, "
                                 "and add a 'node' section for it",
                                 name);
@@ -107,12 +107,12 @@ static void collect_nodes(struct pcm_importer *p)
                         p->node_element[p->node_count] = e;
                 add_node(p, name, find_corosync_node(p, e), e->location);
         }
-        for (const struct corosync_node *n = p->node_count ? NULL : p->corosync; n; n = n->next)
+        for (const struct corosync_node *n = p->node_count ? nullptr : p->corosync; n; n = n->next)
                 if (n->name && n->address[0])
                         add_node(p, n->name, n, n->location);
         if (p->node_count)
                 return;
-        add_node(p, "NAME", NULL, p->location);
+        add_node(p, "NAME", nullptr, p->location);
         import_add_remark(
                 p->im, REMARK_NEEDS_EDIT, p->location, p->node_item[0],
                 "add the nodes to the new configuration: the Pacemaker configuration defines no nodes; to "
@@ -144,7 +144,7 @@ static void add_top_resource_member(struct pcm_importer *p, struct pcm_top_resou
                         add_top_resource_member(p, top, member, m, depth + 1);
                 else
                         import_add_remark(
-                                p->im, REMARK_UNSAFE, c->location, NULL,
+                                p->im, REMARK_UNSAFE, c->location, nullptr,
                                 "member %.100s of %.100s is not imported: %s", id, element_attribute(e, "id"),
                                 !member ? "no resource has that name"
                                 : depth < NESTING_MAX
@@ -163,7 +163,7 @@ static void add_top_resource(struct pcm_importer *p, struct directive *e, struct
         top->member_tail = &top->member;
         **end = top;
         *end = &top->next;
-        add_top_resource_member(p, top, e, NULL, 0);
+        add_top_resource_member(p, top, e, nullptr, 0);
         pcm_read_resource_options(p, top);
 }
 
@@ -281,7 +281,7 @@ static void convert_top_resource_to_group(struct pcm_importer *p, struct pcm_top
 {
         bool data = top->disk || top->promotable;
 
-        top->item = import_add_section(p->im, NULL, "group", import_unique_name(p->im, "group", top->id));
+        top->item = import_add_section(p->im, nullptr, "group", import_unique_name(p->im, "group", top->id));
         top->item->comment = top->element->comment;
         pcm_add_group_nodes(p, top);
         if (top->everywhere)
@@ -298,7 +298,8 @@ static void convert_top_resource_to_group(struct pcm_importer *p, struct pcm_top
         pcm_convert_load(p, top);
         if (top->disk)
                 pcm_convert_drbd_disk(p, top);
-        for (const struct pcm_member *m = top->disk && top->promotable ? NULL : top->member; m; m = m->next)
+        for (const struct pcm_member *m = top->disk && top->promotable ? nullptr : top->member; m;
+             m = m->next)
                 if (belongs_in_haven_group(m->element))
                         pcm_convert_resource(p, top, m->element, &data);
         if (top->promotable && !top->disk)
@@ -313,13 +314,13 @@ static const char *unsupported_resource_reason(const struct pcm_top_resource *to
 {
         if (element_has_name(top->element, "bundle"))
                 return "bundles are not supported; run the container as a 'process' or 'service' of a group";
-        for (const struct pcm_member *m = top->promotable ? top->member : NULL; m; m = m->next)
+        for (const struct pcm_member *m = top->promotable ? top->member : nullptr; m; m = m->next)
                 if (!element_has_value(m->element, "class", "ocf"))
                         return "haven supports a promotable clone only if the clone consists of OCF resources";
         if (!top->node_count)
                 return "no node of the new configuration satisfies its constraints and its utilization "
                        "requirements; if Pacemaker runs the resource, add a group for it by hand";
-        return NULL;
+        return nullptr;
 }
 
 /* Maximum number of top-level Pacemaker resources. The limit bounds the running time, because several steps
@@ -338,7 +339,7 @@ static bool reject_if_too_many_resources(struct pcm_importer *p)
                         "too many resources: the import accepts at most %d top-level resources, and a haven "
                         "cluster has at most %d groups; divide the configuration",
                         TOP_RESOURCES_MAX, GROUPS_MAX);
-        return top != NULL;
+        return top != nullptr;
 }
 
 /* A group keeps its addresses until its promotable resources have been demoted. A dependent group would stop first. */
@@ -394,20 +395,20 @@ static void convert_top_resources(struct pcm_importer *p)
 }
 
 static const struct skip_reason skip_reasons[] = {
-        {"tags", NULL},
-        {"tag", NULL},
+        {"tags", nullptr},
+        {"tag", nullptr},
         {"acls", "haven has no Pacemaker-style ACLs; root and the users in the 'operators' setting of the "
                  "cluster section can control the whole cluster"},
         {"alerts", "to run a program on cluster events, add an 'alert exec' section instead"},
         {"alert", "to run a program on cluster events, add an 'alert exec' section instead"},
-        {"user", NULL},
-        {"commit", NULL},
-        {"verify", NULL},
-        {"quit", NULL},
-        {"exit", NULL},
-        {"end", NULL},
-        {"role", NULL},
-        {NULL, NULL},
+        {"user", nullptr},
+        {"commit", nullptr},
+        {"verify", nullptr},
+        {"quit", nullptr},
+        {"exit", nullptr},
+        {"end", nullptr},
+        {"role", nullptr},
+        {nullptr, nullptr},
 };
 
 /* Sorts the additional file arguments by their names into corosync.conf, DRBD resource files, sbd's
@@ -415,7 +416,7 @@ static const struct skip_reason skip_reasons[] = {
  * path of this machine's corosync.conf, or NULL if that is not readable. */
 static const char *classify_input_files(struct pcm_importer *p, int count, char *const *word)
 {
-        const char *corosync = NULL;
+        const char *corosync = nullptr;
         char **drbd = arena_alloc(&p->im->arena, (size_t)count * sizeof(*drbd));
 
         for (int i = 1; i < count; i++) {
@@ -436,7 +437,7 @@ static const char *classify_input_files(struct pcm_importer *p, int count, char 
                         corosync = word[i];
         }
         p->drbd_file = drbd;
-        return corosync ? corosync : access(COROSYNC_CONF, R_OK) == 0 ? COROSYNC_CONF : NULL;
+        return corosync ? corosync : access(COROSYNC_CONF, R_OK) == 0 ? COROSYNC_CONF : nullptr;
 }
 
 /* Marks two kinds of element as used, so that the final report does not list them as unknown keywords:
@@ -477,14 +478,14 @@ void import_pacemaker(struct import *im, int count, char *const *word)
                 p.corosync = pcm_read_corosync(im, corosync, &p.quorum_device);
         if (im->failed)
                 return;
-        p.root = directive_new(im, NULL, p.location, 0, NULL);
+        p.root = directive_new(im, nullptr, p.location, 0, nullptr);
         if (text[strspn(text, " \t\n")] == '<')
                 pcm_parse_xml(im, path, text, p.root);
         else
                 pcm_parse_crm(im, path, text, p.root);
         if (im->failed)
                 return;
-        import_add_section(im, NULL, "cluster", "ha");
+        import_add_section(im, nullptr, "cluster", "ha");
         pcm_expand_definitions(&p);
         collect_nodes(&p);
         collect_top_resources(&p);
@@ -507,7 +508,7 @@ void import_pacemaker(struct import *im, int count, char *const *word)
         pcm_report_score_ties(&p);
         if (!p.unit)
                 import_add_remark(
-                        im, REMARK_NEEDS_EDIT, p.location, import_add_section(im, NULL, "group", "NAME"),
+                        im, REMARK_NEEDS_EDIT, p.location, import_add_section(im, nullptr, "group", "NAME"),
                         "add a group to the new configuration: the Pacemaker configuration defines no "
                         "resources");
         /* Compare the output with the input before calling pcm_add_require_and_prefer(). That function puts

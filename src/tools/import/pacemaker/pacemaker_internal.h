@@ -150,7 +150,7 @@ struct pcm_top_resource {
         struct pcm_constraint_edge {
                 struct pcm_top_resource *to;
                 struct pcm_constraint_edge *next;
-        } * successors, *prerequisites;
+        } *successors, *prerequisites;
         /* Mandatory colocations. `with` lists the resources that this one must run with, and
          * `colocated_dependents` those that must run with this one. */
         struct pcm_constraint_edge *with, *colocated_dependents;
@@ -211,7 +211,7 @@ struct pcm_importer {
                 const struct directive *element;
                 bool applies[NODES_MAX];
                 struct pcm_fencing_level *next;
-        } * level; /* the levels of the fencing topology */
+        } *level; /* the levels of the fencing topology */
         unsigned visit_id;
         bool has_fencing;            /* at least one `fence` section has been generated */
         unsigned fenceable;          /* bit N: a fence device covers node N */

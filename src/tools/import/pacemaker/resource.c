@@ -36,10 +36,10 @@ static void convert_address(struct pcm_importer *p, struct import_item *group, s
         struct import *im = p->im;
         const char *address = element_parameter(e, "ip"), *mask = element_parameter(e, "cidr_netmask"),
                    *device = element_parameter(e, "nic"), *label = element_parameter(e, "iflabel");
-        const struct machine_address *network = NULL;
+        const struct machine_address *network = nullptr;
         struct ip ip;
 
-        mask = mask ? import_netmask_to_prefix(im, mask) : NULL;
+        mask = mask ? import_netmask_to_prefix(im, mask) : nullptr;
         address = address ? address : element_parameter(e, "ipv6addr");
         address = address ? address : "ADDRESS";
         if (!mask && ip_parse(address, &ip) == 0 && (network = import_find_local_network(im, &ip)))
@@ -59,7 +59,7 @@ static void convert_address(struct pcm_importer *p, struct import_item *group, s
                                   address);
         static const char *const known[] = {"ip",        "cidr_netmask", "nic",
                                             "ipv6addr",  "broadcast",    "iflabel",
-                                            "arp_count", "arp_interval", NULL};
+                                            "arp_count", "arp_interval", nullptr};
         report_unsupported_parameters(p, a, e, known);
 }
 
@@ -67,8 +67,9 @@ static void convert_address(struct pcm_importer *p, struct import_item *group, s
  * system. */
 static bool agent_manages_data(struct import *im, const char *agent, const char *fstype)
 {
-        char *environment[] = {(char *)arena_format(&im->arena, "fstype=%s", fstype ? fstype : "ext4"), NULL};
-        struct config_resource r = {.kind = RESOURCE_OCF, .ocf = {.parameters = NULL}};
+        char *environment[] = {(char *)arena_format(&im->arena, "fstype=%s", fstype ? fstype : "ext4"),
+                               nullptr};
+        struct config_resource r = {.kind = RESOURCE_OCF, .ocf = {.parameters = nullptr}};
 
         r.ocf.parameters = environment;
         text_copy(r.ocf.agent, sizeof(r.ocf.agent), agent);
@@ -117,7 +118,7 @@ static void convert_ocf_resource(struct pcm_importer *p, struct import_item *gro
 static bool convert_drbd_filesystem(struct pcm_importer *p, const struct pcm_top_resource *top,
                                     struct directive *e)
 {
-        static const char *const known[] = {"device", "directory", "fstype", "options", NULL};
+        static const char *const known[] = {"device", "directory", "fstype", "options", nullptr};
         const char *device = pcm_canonical_drbd_device(top->disk, element_parameter(e, "device")),
                    *directory = element_parameter(e, "directory"), *type = element_parameter(e, "fstype"),
                    *options = element_parameter(e, "options");

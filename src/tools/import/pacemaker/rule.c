@@ -22,8 +22,8 @@ static const char *configured_node_attribute(const struct pcm_importer *p, int n
 
 static bool is_conditional_attribute(const struct directive *node, const char *name)
 {
-        for (const struct directive *set = node ? node->first : NULL; set; set = set->next)
-                for (const struct directive *pair = element_has_rule(set) ? set->first : NULL; pair;
+        for (const struct directive *set = node ? node->first : nullptr; set; set = set->next)
+                for (const struct directive *pair = element_has_rule(set) ? set->first : nullptr; pair;
                      pair = pair->next)
                         if (element_has_value(pair, "name", name))
                                 return true;
@@ -75,7 +75,7 @@ static int expression_matches(const struct pcm_importer *p, const struct directi
             !find_node_attribute(p, node, element_attribute(x, "attribute"), &value))
                 return -1;
         if (element_has_value(x, "operation", "defined") || element_has_value(x, "operation", "not_defined"))
-                return (value != NULL) == element_has_value(x, "operation", "defined");
+                return (value != nullptr) == element_has_value(x, "operation", "defined");
         while (accepts < ARRAY_SIZE(operations) && !element_has_value(x, "operation", operations[accepts]))
                 accepts++;
         if (accepts == ARRAY_SIZE(operations) || element_has_value(x, "type", "version"))
@@ -143,7 +143,7 @@ int pcm_pattern_matches(const char *pattern, const char *text)
         if (!*pattern || strlen(pattern) > PATTERN_MAX || strchr(pattern, '{') ||
             has_back_reference(pattern) || regcomp(&regex, pattern, REG_EXTENDED | REG_NOSUB) != 0)
                 return -1;
-        bool matches = regexec(&regex, text, 0, NULL, 0) == 0;
+        bool matches = regexec(&regex, text, 0, nullptr, 0) == 0;
         regfree(&regex);
         return matches;
 }
@@ -185,23 +185,23 @@ const char *pcm_rule_to_condition(const struct pcm_importer *p, const struct dir
         if (!x || x->next || !is_plain_name(name) || secret_is_sensitive_name(name) ||
             arena_map_get(&p->sensors, name) || *element_attribute(rule, "score-attribute") ||
             !(element_has_value(x, "type", "") || element_has_value(x, "type", "string")))
-                return NULL;
+                return nullptr;
         for (int n = 0; n < p->node_count; n++) {
                 const char *value = configured_node_attribute(p, n, name);
                 /* Pacemaker compares attribute values without regard to case, but haven compares them
                  * exactly. Do not convert the rule if that would change its result. */
                 if (value &&
                     (!is_plain_name(value) || (strcasecmp(value, wanted) == 0 && strcmp(value, wanted) != 0)))
-                        return NULL;
-                stored |= value != NULL;
+                        return nullptr;
+                stored |= value != nullptr;
         }
         if (!stored || expression_matches(p, x, 0) < 0)
-                return NULL;
+                return nullptr;
         if (element_has_value(x, "operation", negated ? "not_defined" : "defined"))
                 return name;
         if (!is_plain_name(wanted) ||
             !(element_has_value(x, "operation", "eq") || element_has_value(x, "operation", "ne")))
-                return NULL;
+                return nullptr;
         return arena_format(&p->im->arena, "%s%s%s", name,
                             element_has_value(x, "operation", "eq") != negated ? "=" : "!=", wanted);
 }

@@ -337,7 +337,7 @@ static int compare_by_priority(const void *a, const void *b)
 static void predict_node_lists(struct pcm_importer *p, struct pcm_top_resource *const *unit, int count,
                                unsigned standby)
 {
-        const struct resource_placement *cold = simulate_placement(p, unit, count, NULL, standby),
+        const struct resource_placement *cold = simulate_placement(p, unit, count, nullptr, standby),
                                         *healthy = simulate_placement(p, unit, count, cold, standby);
         const struct resource_placement *without[NODES_MAX] = {0}, *back[NODES_MAX] = {0};
 
@@ -362,8 +362,8 @@ static void predict_node_lists(struct pcm_importer *p, struct pcm_top_resource *
  * order that results when the standby nodes are absent. */
 static void adjust_for_standby_nodes(struct pcm_importer *p, struct pcm_top_resource *const *unit, int count)
 {
-        int(*online)[NODES_MAX] = arena_alloc(&p->im->arena, (size_t)count * sizeof(*online)),
-        length[SIMULATED_RESOURCES_MAX];
+        int (*online)[NODES_MAX] = arena_alloc(&p->im->arena, (size_t)count * sizeof(*online)),
+            length[SIMULATED_RESOURCES_MAX];
 
         for (int i = 0; i < count; i++) {
                 memcpy(online[i], unit[i]->node, sizeof(online[i]));

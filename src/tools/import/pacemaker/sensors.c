@@ -27,9 +27,9 @@ static bool is_ping_agent(const struct directive *e)
 bool element_is_sensor(struct directive *e)
 {
         return is_ping_agent(e) ||
-               (is_ocf_agent(e, "ethmonitor") && parameter_or_default(e, "interface", NULL)) ||
+               (is_ocf_agent(e, "ethmonitor") && parameter_or_default(e, "interface", nullptr)) ||
                (is_ocf_agent(e, "diskd") &&
-                parameter_or_default(e, "device", parameter_or_default(e, "write_dir", NULL)));
+                parameter_or_default(e, "device", parameter_or_default(e, "write_dir", nullptr)));
 }
 
 /* --- Pacemaker on the Heartbeat stack, where ha.cf has the ping targets and possibly pingd itself --- */
@@ -43,8 +43,8 @@ static void parse_respawn_line(char *line, struct pingd_settings *pingd)
 {
         const char *before = "";
 
-        for (char *save = NULL, *w = strtok_r(line, LIST_SEPARATORS, &save); w;
-             before = w, w = strtok_r(NULL, LIST_SEPARATORS, &save))
+        for (char *save = nullptr, *w = strtok_r(line, LIST_SEPARATORS, &save); w;
+             before = w, w = strtok_r(nullptr, LIST_SEPARATORS, &save))
                 if (strcmp(basename(w), "pingd") == 0 && !pingd->attribute)
                         *pingd = (struct pingd_settings){"pingd", 1};
                 else if (pingd->attribute && strcmp(before, "-m") == 0)
@@ -55,7 +55,7 @@ static void parse_respawn_line(char *line, struct pingd_settings *pingd)
 
 static struct pingd_settings read_ha_cf_ping_settings(struct pcm_importer *p)
 {
-        char *text = p->heartbeat_file ? import_read_file(p->im, p->heartbeat_file) : NULL;
+        char *text = p->heartbeat_file ? import_read_file(p->im, p->heartbeat_file) : nullptr;
         struct arena_string hosts = {.arena = &p->im->arena};
         struct pingd_settings pingd = {0};
 
@@ -116,22 +116,23 @@ static void add_ping_checks(struct pcm_importer *p, const struct directive *e, c
 {
         const char *what =
                 e ? arena_format(&p->im->arena, "resource %s", element_attribute(e, "id")) : "pingd";
-        char *copy = arena_format(&p->im->arena, "%s", hosts), *save = NULL;
+        char *copy = arena_format(&p->im->arena, "%s", hosts), *save = nullptr;
         struct input_location at = e ? e->location : (struct input_location){p->heartbeat_file, 0};
         bool any = false;
 
         for (char *host = strtok_r(copy, LIST_SEPARATORS, &save); host;
-             host = strtok_r(NULL, LIST_SEPARATORS, &save))
-                if (add_check_to_all_nodes(p, e, "icmp", host, (const char *const[]){"address", host, NULL}))
+             host = strtok_r(nullptr, LIST_SEPARATORS, &save))
+                if (add_check_to_all_nodes(p, e, "icmp", host,
+                                           (const char *const[]){"address", host, nullptr}))
                         any = true;
                 else
                         import_add_remark(
-                                p->im, REMARK_NOT_IMPORTED, at, NULL,
+                                p->im, REMARK_NOT_IMPORTED, at, nullptr,
                                 "host %.100s of %s is not imported, because a node can have at most %d checks",
                                 host, what, CHECKS_MAX);
         if (any)
                 import_add_remark(
-                        p->im, REMARK_CHANGED, at, NULL,
+                        p->im, REMARK_CHANGED, at, nullptr,
                         "%s became 'check icmp' sections in every node section, one for each host that it pings; all groups move "
                         "away from a node that fails to reach any one of those hosts",
                         what);
@@ -145,7 +146,7 @@ static void add_ping_checks(struct pcm_importer *p, const struct directive *e, c
 static bool convert_diskd(struct pcm_importer *p, struct directive *e)
 {
         const char *interval = pcm_convert_duration(p->im, parameter_or_default(e, "interval", "30")),
-                   *device = parameter_or_default(e, "device", NULL);
+                   *device = parameter_or_default(e, "device", nullptr);
         struct arena_string command = {.arena = &p->im->arena};
 
         import_append_argument(p->im, &command, "/bin/dd");
@@ -158,7 +159,8 @@ static bool convert_diskd(struct pcm_importer *p, struct directive *e)
         interval = interval ? interval : "30s";
         return add_check_to_all_nodes(p, e, "command", element_attribute(e, "id"),
                                       (const char *const[]){"command", command.text, "user", "root",
-                                                            "interval", interval, "timeout", interval, NULL});
+                                                            "interval", interval, "timeout", interval,
+                                                            nullptr});
 }
 
 void pcm_convert_sensor(struct pcm_importer *p, struct directive *e)
@@ -170,9 +172,9 @@ void pcm_convert_sensor(struct pcm_importer *p, struct directive *e)
         else if (disk ? convert_diskd(p, e)
                       : add_check_to_all_nodes(
                                 p, e, "interface", element_attribute(e, "id"),
-                                (const char *const[]){"device", element_parameter(e, "interface"), NULL}))
+                                (const char *const[]){"device", element_parameter(e, "interface"), nullptr}))
                 import_add_remark(
-                        p->im, REMARK_CHANGED, e->location, NULL,
+                        p->im, REMARK_CHANGED, e->location, nullptr,
                         "resource %s became a 'check %s' section in every node section; all groups move away from a node %s",
                         element_attribute(e, "id"), disk ? "command" : "interface",
                         disk ? "that cannot access the disk" : "whose interface is down or has no carrier");
@@ -187,7 +189,7 @@ void pcm_collect_sensors(struct pcm_importer *p)
         struct pingd_settings pingd = read_ha_cf_ping_settings(p);
 
         if (pingd.attribute && add_ping_attribute(p, pingd.attribute, p->ping_hosts, pingd.multiplier))
-                add_ping_checks(p, NULL, p->ping_hosts);
+                add_ping_checks(p, nullptr, p->ping_hosts);
         for (struct directive *e = p->root; e; e = element_next(p->root, e)) {
                 if (!element_has_name(e, "primitive") || !element_is_sensor(e))
                         continue;

@@ -60,7 +60,7 @@ static bool is_utilization_in_range(const struct pcm_importer *p, const char *na
 static const char *choose_load_attribute(const struct pcm_importer *p)
 {
         struct arena_map seen = {.arena = &p->im->arena};
-        const char *measure = NULL;
+        const char *measure = nullptr;
         double maximum = 0;
 
         for (struct directive *e = p->root; e && seen.count < GROUPS_MAX; e = element_next(p->root, e)) {
@@ -85,7 +85,7 @@ void pcm_convert_capacities(struct pcm_importer *p)
                       : strcmp(strategy, "balanced") == 0           ? PCM_STRATEGY_BALANCED
                       : strcmp(strategy, "minimal") == 0            ? PCM_STRATEGY_MINIMAL
                                                                     : PCM_STRATEGY_UTILIZATION;
-        p->load_attribute = p->strategy == PCM_STRATEGY_DEFAULT ? NULL : choose_load_attribute(p);
+        p->load_attribute = p->strategy == PCM_STRATEGY_DEFAULT ? nullptr : choose_load_attribute(p);
         for (int n = 0; n < p->node_count && p->load_attribute; n++) {
                 p->capacity[n] = get_utilization(p->node_element[n], p->load_attribute);
                 if (p->capacity[n])
@@ -141,13 +141,13 @@ void pcm_convert_load(struct pcm_importer *p, const struct pcm_top_resource *top
                 rival = rival->next;
         if (top->load && rival && !top->placement_warning)
                 import_add_remark(
-                        p->im, REMARK_CHANGED, top->element->location, NULL,
+                        p->im, REMARK_CHANGED, top->element->location, nullptr,
                         "utilization of resource %.100s: the resource shares the capacity of the nodes with %.100s, which haven places "
                         "differently; check the placement with 'haven prove', and set 'priority' in the group that matters more",
                         top->id, rival->id);
         if (top->load && (top->promotable || (top->everywhere && top->clone_max < top->node_count)))
                 import_add_remark(
-                        p->im, REMARK_CHANGED, top->element->location, NULL,
+                        p->im, REMARK_CHANGED, top->element->location, nullptr,
                         "utilization of resource %.100s: Pacemaker counts each running instance, but haven counts the load %s; "
                         "check the placement with 'haven prove'",
                         top->id,
@@ -161,12 +161,12 @@ void pcm_report_ignored_utilization(struct pcm_importer *p, const struct directi
 
         if (p->strategy == PCM_STRATEGY_DEFAULT)
                 import_add_remark(
-                        p->im, REMARK_NOT_IMPORTED, pair->location, NULL,
+                        p->im, REMARK_NOT_IMPORTED, pair->location, nullptr,
                         "utilization attributes: they have no effect in Pacemaker either, because placement-strategy is 'default'; no action is needed");
         else if (!p->load_attribute || strcmp(name, p->load_attribute) != 0 ||
                  (top && (top->merged_into || !top->item)))
                 import_add_remark(
-                        p->im, REMARK_NOT_IMPORTED, pair->location, NULL,
+                        p->im, REMARK_NOT_IMPORTED, pair->location, nullptr,
                         "utilization of resource %.100s: haven does not count its '%.60s' attribute when it places "
                         "groups. haven supports only one utilization value per group (the setting 'load', at most "
                         "%d); if this attribute matters, adjust the group's 'load' and the nodes' 'capacity'",

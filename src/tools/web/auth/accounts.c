@@ -39,7 +39,7 @@ static struct web_account *find_account(const char *name)
         for (int i = 0; i < account_count; i++)
                 if (strcmp(accounts[i].name, name) == 0)
                         return &accounts[i];
-        return NULL;
+        return nullptr;
 }
 
 static void parse_account_line(char *line)
@@ -62,7 +62,7 @@ static void parse_account_line(char *line)
                 return;
         text_copy(account->name, sizeof(account->name), line);
         text_copy(account->hash, sizeof(account->hash), hash);
-        account->read_only = role != NULL;
+        account->read_only = role != nullptr;
         if (role && strcmp(role, ACCOUNT_READ_ONLY) != 0)
                 log_warning(
                         "web: user %s has an unknown role in the password file and is read-only; end the line with the hash or with ':" ACCOUNT_READ_ONLY
@@ -109,7 +109,7 @@ const char *web_account_find_by_token(const char *token)
         for (int i = 0; i < account_count; i++)
                 if (sodium_memcmp(accounts[i].hash, hash, sizeof(hash)) == 0)
                         return accounts[i].name;
-        return NULL;
+        return nullptr;
 }
 
 static bool password_matches(const char *hash, const char *password)
@@ -161,13 +161,13 @@ static int verify_password_in_child(int fd, const void *user)
 
 int web_start_password_check(const char *name, const char *password, const char *client)
 {
-        while (running_checks > 0 && waitpid(-1, NULL, WNOHANG) > 0)
+        while (running_checks > 0 && waitpid(-1, nullptr, WNOHANG) > 0)
                 running_checks--;
         if (running_checks == PASSWORD_CHECKS_MAX)
                 return -EAGAIN;
         int fd = child_fork_with_socket(verify_password_in_child,
                                         &(struct login_attempt){name, password, client},
-                                        SOCK_STREAM | SOCK_NONBLOCK, NULL);
+                                        SOCK_STREAM | SOCK_NONBLOCK, nullptr);
         if (fd >= 0)
                 running_checks++;
         return fd;

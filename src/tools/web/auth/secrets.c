@@ -104,7 +104,7 @@ static int run_helper(int fd, const void *paths)
 
 int web_secrets_start_helper(const char *const path[static SECRET_FILE_COUNT])
 {
-        int fd = child_fork_with_socket(run_helper, path, SOCK_SEQPACKET, NULL);
+        int fd = child_fork_with_socket(run_helper, path, SOCK_SEQPACKET, nullptr);
 
         if (fd >= 0)
                 fcntl(fd, F_SETFL, O_NONBLOCK);

@@ -115,11 +115,11 @@ struct web_session *web_session_create(const char *name)
 struct web_session *web_session_find(const char *token)
 {
         if (!token || strlen(token) != SESSION_TOKEN_SIZE - 1)
-                return NULL;
+                return nullptr;
         for (size_t i = 0; i < SESSIONS_MAX; i++)
                 if (sodium_memcmp(sessions[i].token, token, SESSION_TOKEN_SIZE - 1) == 0)
-                        return is_session_valid(&sessions[i], instant_now()) ? &sessions[i] : NULL;
-        return NULL;
+                        return is_session_valid(&sessions[i], instant_now()) ? &sessions[i] : nullptr;
+        return nullptr;
 }
 
 /* Returns the session that the request's cookie names, and restarts its idle timeout. Returns NULL if there
@@ -159,9 +159,9 @@ static const char *get_api_token(struct MHD_Connection *c)
         const char *value = MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Authorization");
 
         if (!value || strncasecmp(value, "Bearer ", 7) != 0)
-                return NULL;
+                return nullptr;
         value += 7 + strspn(value + 7, " ");
-        return text_starts_with(value, ACCOUNT_TOKEN_PREFIX) ? value : NULL;
+        return text_starts_with(value, ACCOUNT_TOKEN_PREFIX) ? value : nullptr;
 }
 
 /* Logs a rejected token, with a rate limit. Unlike a wrong password, a wrong token is rejected without any
@@ -184,11 +184,11 @@ static void log_rejected_token(const struct web_client *client, const char *why)
 
 struct web_identity web_authenticate(struct MHD_Connection *c, const struct web_client *client)
 {
-        struct web_identity id = {.error = NULL};
+        struct web_identity id = {.error = nullptr};
         const char *token = get_api_token(c);
 
         if (token) {
-                const char *name = client->secure ? web_account_find_by_token(token) : NULL;
+                const char *name = client->secure ? web_account_find_by_token(token) : nullptr;
                 if (name)
                         text_copy(id.name, sizeof(id.name), name);
                 else

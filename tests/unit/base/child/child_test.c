@@ -31,8 +31,8 @@ static void on_exit_of(void *user, int status)
 
 static void begin(struct run *r, const char *program, const char *line, int input, int output, int extra)
 {
-        char *argv[] = {(char *)program, (char *)"-c", (char *)line, NULL};
-        char *environment[] = {(char *)"WORD=given", NULL};
+        char *argv[] = {(char *)program, (char *)"-c", (char *)line, nullptr};
+        char *environment[] = {(char *)"WORD=given", nullptr};
 
         *r = (struct run){0};
         uv_loop_init(&r->loop);
@@ -135,7 +135,7 @@ static void detached_child_keeps_running(void **state)
         child_detach(r.child);
         end(&r);
         assert_int_equal(r.ends, 0);
-        assert_true(wait(NULL) > 0);
+        assert_true(wait(nullptr) > 0);
         assert_true(pread(output, said, sizeof(said) - 1, 0) > 0);
         assert_string_equal(said, "lives\n");
         close(output);
@@ -151,5 +151,5 @@ int main(void)
                 cmocka_unit_test(detached_child_keeps_running),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

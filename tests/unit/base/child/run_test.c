@@ -17,7 +17,7 @@
 
 #include <cmocka.h>
 
-#define SHELL(line) ((char *[]){"/bin/sh", "-c", line, NULL})
+#define SHELL(line) ((char *[]){"/bin/sh", "-c", line, nullptr})
 #define LIMIT       span_s(300)
 
 static void test_defaults(void **state)
@@ -80,7 +80,7 @@ static void test_rejected_output_kills(void **state)
 
 static void test_missing_program(void **state)
 {
-        struct child_run run = {.argv = (char *[]){"/nonexistent", NULL}, .limit = LIMIT};
+        struct child_run run = {.argv = (char *[]){"/nonexistent", nullptr}, .limit = LIMIT};
 
         assert_int_equal(child_run(&run), 0);
         assert_int_equal(run.exec_error, ENOENT);
@@ -95,7 +95,7 @@ static void set_umask(void)
 static void test_foreground_with_search_and_prepare(void **state)
 {
         char text[32];
-        struct child_run run = {.argv = (char *[]){"sh", "-c", "pwd; umask", NULL},
+        struct child_run run = {.argv = (char *[]){"sh", "-c", "pwd; umask", nullptr},
                                 .search_path = true,
                                 .limit = LIMIT,
                                 .foreground = true,
@@ -120,7 +120,7 @@ static void test_connect_passes_descriptors(void **state)
                                          &pid);
         assert_int_equal(read(fd, text, sizeof(text) - 1), 3);
         assert_string_equal(text, "hi\n");
-        assert_int_equal(waitpid(pid, NULL, 0), pid);
+        assert_int_equal(waitpid(pid, nullptr, 0), pid);
         close(fd);
         close(extra[0]);
         close(extra[1]);
@@ -139,5 +139,5 @@ int main(void)
                 cmocka_unit_test(test_connect_passes_descriptors),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -61,8 +61,8 @@ static int tear_down(void **state)
 
 static int start(char *line, const struct child_containment *containment)
 {
-        const struct child_setup program = {.argv = (char *[]){"/bin/sh", "-c", line, NULL},
-                                            .environment = (char *[]){NULL},
+        const struct child_setup program = {.argv = (char *[]){"/bin/sh", "-c", line, nullptr},
+                                            .environment = (char *[]){nullptr},
                                             .stdin_fd = -1,
                                             .containment = containment};
 
@@ -72,7 +72,7 @@ static int start(char *line, const struct child_containment *containment)
 static void test_messages_and_disconnect(void **state)
 {
         set_up((struct supervised_setup){.on_socket = on_socket});
-        assert_int_equal(start("exec cat <&3 >&3", NULL), 0);
+        assert_int_equal(start("exec cat <&3 >&3", nullptr), 0);
         assert_int_equal(supervised_send(&f.helper, "ping", 4), 0);
         while (!f.message[0] && f.helper.running)
                 uv_run(&f.loop, UV_RUN_ONCE);
@@ -87,7 +87,7 @@ static void test_messages_and_disconnect(void **state)
 static void test_last_message_is_drained(void **state)
 {
         set_up((struct supervised_setup){.on_drain = read_message});
-        assert_int_equal(start("printf last >&3; exit 3", NULL), 0);
+        assert_int_equal(start("printf last >&3; exit 3", nullptr), 0);
         uv_run(&f.loop, UV_RUN_DEFAULT);
         assert_string_equal(f.message, "last");
         assert_int_equal(f.status, W_EXITCODE(3, 0));
@@ -96,10 +96,10 @@ static void test_last_message_is_drained(void **state)
 static void test_stopped_process_is_not_reported(void **state)
 {
         set_up((struct supervised_setup){.on_socket = on_socket});
-        assert_int_equal(start("exec sleep 1000", NULL), 0);
+        assert_int_equal(start("exec sleep 1000", nullptr), 0);
         unsigned generation = f.helper.generation;
         supervised_stop(&f.helper, 10);
-        assert_int_equal(start("exit 4", NULL), 0);
+        assert_int_equal(start("exit 4", nullptr), 0);
         assert_int_not_equal(f.helper.generation, generation);
         uv_run(&f.loop, UV_RUN_DEFAULT);
         assert_int_equal(f.exits, 1);
@@ -177,5 +177,5 @@ int main(void)
                 cmocka_unit_test_teardown(test_restart_fires_unless_canceled, tear_down),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

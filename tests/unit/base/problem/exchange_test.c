@@ -309,5 +309,5 @@ int main(void)
                 cmocka_unit_test(test_a_problem_of_several_reports_is_listed_once),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

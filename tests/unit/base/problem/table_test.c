@@ -29,7 +29,7 @@ static int set_up(void **state)
                                    .node = "a",
                                    .now = {1000000},
                                    .wall_us = 7};
-        return to.table == NULL;
+        return to.table == nullptr;
 }
 
 static int tear_down(void **state)
@@ -94,7 +94,7 @@ static void report_check(const struct readiness_check *c, int seconds, const cha
 {
         readiness_report(c, &to);
         finish(seconds);
-        assert_int_equal(report.count, code != NULL);
+        assert_int_equal(report.count, code != nullptr);
         if (!code)
                 return;
         assert_string_equal(report.item[0].code, code);
@@ -118,7 +118,7 @@ static void test_a_failure_is_confirmed_by_a_second_probe(void **state)
         report_check(&c, 1, "broken", true);
         assert_true(readiness_begin_if_due(&c, &to));
         readiness_record_success(&c, to.now);
-        report_check(&c, 19, NULL, false);
+        report_check(&c, 19, nullptr, false);
         assert_false(readiness_begin_if_due(&c, &to));
         to.recheck_generation++;
         assert_true(readiness_begin_if_due(&c, &to));
@@ -133,7 +133,7 @@ static void test_an_old_result_becomes_unknown(void **state)
         readiness_record_success(&skipped, to.now);
         finish(20);
         assert_true(readiness_begin_if_due(&hung, &to));
-        report_check(&hung, 10, NULL, false);
+        report_check(&hung, 10, nullptr, false);
         report_check(&hung, 20, "readiness-unknown", false);
         report_check(&hung, 0, "readiness-unknown", true);
         report_check(&skipped, 0, "readiness-unknown", true);
@@ -166,7 +166,7 @@ static void test_a_probe_is_not_late_within_its_usual_time(void **state)
         finish(20);
         assert_true(readiness_begin_if_due(&c, &to));
         finish(59);
-        report_check(&c, 21, NULL, false);
+        report_check(&c, 21, nullptr, false);
         report_check(&c, 0, "readiness-unknown", true);
 }
 
@@ -186,18 +186,18 @@ static void test_subject_relates_the_node_to_the_object(void **state)
 
 static void test_accept_selects_by_code_and_object(void **state)
 {
-        char *const accepted[] = {(char *)"minor", (char *)"file-differs /etc/ssl/*", NULL};
+        char *const accepted[] = {(char *)"minor", (char *)"file-differs /etc/ssl/*", nullptr};
 
         assert_true(problem_is_accepted(accepted, "minor", "node a"));
         assert_true(problem_is_accepted(accepted, "file-differs", "file /etc/ssl/private/a.key"));
         assert_false(problem_is_accepted(accepted, "file-differs", "file /etc/hosts"));
         assert_false(problem_is_accepted(accepted, "min", "node a"));
-        assert_false(problem_is_accepted(NULL, "minor", "node a"));
+        assert_false(problem_is_accepted(nullptr, "minor", "node a"));
 }
 
 static void test_accept_hides_only_warnings(void **state)
 {
-        to.accepted = (char *[]){(char *)"minor", (char *)"broken", NULL};
+        to.accepted = (char *[]){(char *)"minor", (char *)"broken", nullptr};
         problem_raise(&to, &minor, "a");
         problem_raise(&to, &broken, "b");
         assert_int_equal(problem_table_end_pass(&to, &report), 0);
@@ -273,5 +273,5 @@ int main(void)
                 cmocka_unit_test(test_subject_relates_the_node_to_the_object),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -144,8 +144,8 @@ static void on_error(void *user, const char *file, int line, const char *text)
 
 static int start(void **state)
 {
-        core.config = config_parse(configuration, "haven.conf", on_error, NULL);
-        return core.config == NULL || uv_loop_init(&loop) != 0 ? -1 : core_event_collector_open(&core);
+        core.config = config_parse(configuration, "haven.conf", on_error, nullptr);
+        return core.config == nullptr || uv_loop_init(&loop) != 0 ? -1 : core_event_collector_open(&core);
 }
 
 static int stop(void **state)
@@ -168,7 +168,7 @@ static void call_and_receive(const char *answer)
         size_t n = read_sample(GOLDEN "/database-call-1.hex", sample);
 
         core.self = ALPHA;
-        core_database_command(&core, &request, NULL);
+        core_database_command(&core, &request, nullptr);
         assert_int_equal(core_piggyback_write(&core, BETA, written, sizeof(written)), n);
         memcpy(sample + ID_AT, written + ID_AT, ID_SIZE);
         assert_memory_equal(written, sample, n);

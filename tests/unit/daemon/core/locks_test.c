@@ -43,7 +43,7 @@ void core_dispatch_event(struct core *c, const struct cluster_event *event)
 {
         unsigned *count = event->type == CLUSTER_EV_EPOCH_ENDED ? brain.ended
                           : event->type == CLUSTER_EV_STOPPED   ? brain.stopped
-                                                                : NULL;
+                                                                : nullptr;
         uint8_t lock = 0;
 
         brain.asked += event->type == CLUSTER_EV_LOCK_REQUEST;
@@ -188,5 +188,5 @@ int main(void)
                 cmocka_unit_test_setup_teardown(protocol_violation_releases_the_lock, open_core, close_core),
         };
 
-        return cmocka_run_group_tests_name("locks", tests, NULL, NULL);
+        return cmocka_run_group_tests_name("locks", tests, nullptr, nullptr);
 }

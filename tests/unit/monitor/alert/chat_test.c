@@ -103,5 +103,5 @@ int main(void)
                 cmocka_unit_test(messages_fit_the_length_limits),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -45,7 +45,7 @@ static void notify_subscribers(struct alert_queue *queue, unsigned on, const cha
                 text_format(own, sizeof(own), "%s %s", a->name, id ? id : "");
                 if (config_alert_get_types(a) & on && alert_matches_subject(a, subject) &&
                     a->unacknowledged.us == 0)
-                        alert_queue_add(queue, i, on, kind, subject, text, id ? own : NULL);
+                        alert_queue_add(queue, i, on, kind, subject, text, id ? own : nullptr);
         }
 }
 
@@ -84,7 +84,7 @@ static void begin(const char *alerts)
         unlink("told");
         trouble[0] = '\0';
         snprintf(text, sizeof(text), HEAD "%s", alerts);
-        config = config_parse(text, "text", on_mistake, NULL);
+        config = config_parse(text, "text", on_mistake, nullptr);
         assert_non_null(config);
         assert_int_equal(uv_loop_init(&loop), 0);
         board = alert_state_new(2, 22);
@@ -143,7 +143,7 @@ static void run_until(bool (*is_so)(size_t), size_t n)
         uv_timer_start(&timer, on_impatient, PATIENCE_MS, 0);
         while (!over && !is_so(n))
                 uv_run(&loop, UV_RUN_ONCE);
-        uv_close((uv_handle_t *)&timer, NULL);
+        uv_close((uv_handle_t *)&timer, nullptr);
         uv_run(&loop, UV_RUN_NOWAIT);
         assert_false(over);
 }
@@ -165,8 +165,8 @@ static void command_gets_environment_and_input(void **state)
         begin("alert exec { on = {down, up}  command = \"/bin/sh -c '{ env | grep ^HAVEN_ | grep -v -e TIME "
               "-e "
               "_ID | sort; echo --; grep -v -e TIME -e _ID; } >>told'\" }");
-        notify_subscribers(desk, ALERT_DOWN, "group-failed", "web", "status 503,\nwanted 200-399", NULL);
-        notify_subscribers(desk, ALERT_MOVED, "group-moved", "web", "nobody asked for this", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "group-failed", "web", "status 503,\nwanted 200-399", nullptr);
+        notify_subscribers(desk, ALERT_MOVED, "group-moved", "web", "nobody asked for this", nullptr);
         until(0);
         assert_string_equal(told(), "HAVEN_ALERT=down\nHAVEN_CLUSTER=shop\nHAVEN_DROPPED=0\n"
                                     "HAVEN_EVENT=group-failed\nHAVEN_NODE=beta\nHAVEN_SUBJECT=web\n"
@@ -184,7 +184,7 @@ static void alerts_are_delivered_in_order(void **state)
               "rm busy'\" }");
         for (int i = 0; i < 5; i++) {
                 notify_subscribers(desk, ALERT_DOWN, "node-down",
-                                   (const char *[]){"a", "b", "c", "d", "e"}[i], "", NULL);
+                                   (const char *[]){"a", "b", "c", "d", "e"}[i], "", nullptr);
                 usleep(10); /* the order is that of the clock */
         }
         until(0);
@@ -200,7 +200,7 @@ static bool is_troubled(size_t n)
 static void missing_program_is_reported(void **state)
 {
         begin("alert exec { command = /nowhere/page-me }");
-        notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "text", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "text", nullptr);
         run_until(is_troubled, 0);
         assert_non_null(strstr(trouble, "exec: /nowhere/page-me: No such file or directory; not delivered"));
         end();
@@ -213,7 +213,7 @@ static void failed_delivery_is_retried(void **state)
         begin("alert exec { command = \"/bin/sh -c 'echo $HAVEN_SUBJECT $HAVEN_ID >>told; test -e works'\" "
               "}");
         unlink("works");
-        notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "text", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "text", nullptr);
         until(3);
         alert_queue_get_status(desk, &v);
         assert_int_equal(v.waiting, 1);
@@ -238,9 +238,9 @@ static void failing_destination_does_not_block_others(void **state)
 {
         begin("alert exec { command = \"/bin/sh -c 'echo $HAVEN_SUBJECT >>told; test $HAVEN_SUBJECT != "
               "bad'\" }");
-        notify_subscribers(desk, ALERT_DOWN, "node-down", "bad", "", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "bad", "", nullptr);
         usleep(10);
-        notify_subscribers(desk, ALERT_DOWN, "node-down", "good", "", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "good", "", nullptr);
         until(4);
         assert_non_null(strstr(told(), "good\n"));
         assert_null(strstr(strstr(told(), "good\n") + 1, "good"));
@@ -251,7 +251,7 @@ static void hung_command_is_killed(void **state)
 {
         begin("alert exec { timeout = 100ms  command = \"/bin/sh -c 'echo try >>told; sleep 1000 & wait'\" "
               "}");
-        notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", nullptr);
         until(2);
         assert_non_null(strstr(trouble, "timed out and was killed"));
         end();
@@ -262,9 +262,9 @@ static void alert_gets_only_matching_notifications(void **state)
         begin("alert exec { name = web  for = web  on = {moved, down}  command = \"/bin/sh -c 'echo web "
               "$HAVEN_SUBJECT >>told'\" }\n"
               "alert exec { name = boss  unacknowledged = 1h  command = \"/bin/sh -c 'echo boss >>told'\" }");
-        notify_subscribers(desk, ALERT_MOVED, "group-moved", "web", "", NULL);
-        notify_subscribers(desk, ALERT_UP, "group-started", "web", "", NULL);
-        notify_subscribers(desk, ALERT_DOWN, "node-down", "alpha", "", NULL);
+        notify_subscribers(desk, ALERT_MOVED, "group-moved", "web", "", nullptr);
+        notify_subscribers(desk, ALERT_UP, "group-started", "web", "", nullptr);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "alpha", "", nullptr);
         until(0);
         assert_string_equal(told(), "web web\n");
         end();
@@ -289,7 +289,7 @@ static void rate_limit_delays_messages(void **state)
 
         begin("alert exec { most = \"3 in 1h\"  command = \"/bin/sh -c 'echo x >>told'\" }");
         for (int i = 0; i < 6; i++)
-                notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", NULL);
+                notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", nullptr);
         run_until(are_left, 3);
         usleep(100000);
         uv_run(&loop, UV_RUN_NOWAIT);
@@ -336,7 +336,7 @@ static void full_queue_drops_the_oldest_and_reports_it(void **state)
         alert_queue_set_role(desk, ALERT_QUEUE_STANDBY);
         for (int i = 0; i < ALERT_QUEUE_CAPACITY + 3; i++) {
                 snprintf(name, sizeof(name), "n%03d", i);
-                notify_subscribers(desk, ALERT_DOWN, "node-down", name, "", NULL);
+                notify_subscribers(desk, ALERT_DOWN, "node-down", name, "", nullptr);
                 usleep(2);
         }
         alert_queue_get_status(desk, &v);
@@ -357,10 +357,10 @@ static void talk(struct alert_state *a, struct alert_state *b)
         for (int i = 0; i < 20; i++) {
                 size_t n = alert_state_encode_update(a, 1, post, sizeof(post));
                 if (n > 0)
-                        assert_int_equal(alert_state_merge_update(b, 0, post, n, NULL, NULL), 0);
+                        assert_int_equal(alert_state_merge_update(b, 0, post, n, nullptr, nullptr), 0);
                 n = alert_state_encode_update(b, 0, post, sizeof(post));
                 if (n > 0)
-                        assert_int_equal(alert_state_merge_update(a, 1, post, n, NULL, NULL), 0);
+                        assert_int_equal(alert_state_merge_update(a, 1, post, n, nullptr, nullptr), 0);
         }
 }
 
@@ -370,7 +370,7 @@ static void leader_delivers_for_other_nodes_once(void **state)
 
         begin("alert exec { command = \"/bin/sh -c 'echo $HAVEN_NODE $HAVEN_SUBJECT >>told'\" }");
         struct alert_queue *elsewhere = make_desk(other); /* does not lead */
-        notify_subscribers(elsewhere, ALERT_DOWN, "node-down", "a", "", NULL);
+        notify_subscribers(elsewhere, ALERT_DOWN, "node-down", "a", "", nullptr);
         assert_string_equal(told(), "");
         talk(other, board);
         alert_queue_deliver_due(desk);
@@ -393,8 +393,8 @@ static void rate_limit_survives_a_change_of_sender(void **state)
         struct alert_queue_status v;
 
         begin("alert exec { most = \"2 in 1h\"  command = \"/bin/sh -c 'echo $HAVEN_SUBJECT >>told'\" }");
-        for (const char *const *name = (const char *const[]){"a", "b", "c", NULL}; *name; name++) {
-                notify_subscribers(desk, ALERT_DOWN, "node-down", *name, "", NULL);
+        for (const char *const *name = (const char *const[]){"a", "b", "c", nullptr}; *name; name++) {
+                notify_subscribers(desk, ALERT_DOWN, "node-down", *name, "", nullptr);
                 usleep(2);
         }
         run_until(are_left, 1);
@@ -419,9 +419,9 @@ static void isolated_node_delivers_its_unshared_alerts(void **state)
 
         begin("alert exec { command = \"/bin/sh -c 'echo $HAVEN_SUBJECT >>told'\" }");
         alert_queue_set_role(desk, ALERT_QUEUE_STANDBY);
-        notify_subscribers(desk, ALERT_DOWN, "node-down", "shared", "", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "shared", "", nullptr);
         talk(other, board);
-        notify_subscribers(desk, ALERT_QUORUM_LOST, "quorum-lost", "mine", "", NULL);
+        notify_subscribers(desk, ALERT_QUORUM_LOST, "quorum-lost", "mine", "", nullptr);
         alert_queue_set_role(desk, ALERT_QUEUE_LEADERLESS);
         until(1);
         for (int i = 0; i < 3; i++)
@@ -454,7 +454,7 @@ static void another_node_delivers_once_if_the_leader_fails(void **state)
         assert_int_equal(alert_queue_new(&loop, config, 0, follower_state, "/none", &hooks, &follower), 0);
         alert_queue_set_peers(desk, 1U << 0, 1);
         alert_queue_set_peers(follower, 1U << 1, 1);
-        notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", nullptr);
         run_until(has_turn_record, 1);
         talk(follower_state, board);
         alert_queue_deliver_due(follower);
@@ -471,7 +471,7 @@ static void leader_takes_the_turn_back_from_a_silent_node(void **state)
 {
         begin("alert exec { timeout = 1s  command = \"/bin/sh -c 'echo $HAVEN_SUBJECT >>told; test $(wc -l <told) != 1'\" }");
         alert_queue_set_peers(desk, 1U << 0, 1);
-        notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", nullptr);
         run_until(has_turn_record, 1);
         until(0);
         assert_true(has_turn_record(0));
@@ -521,7 +521,7 @@ static void gathered_notifications_stay_one_message(void **state)
         hold_back();
         alert_queue_add(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.1", "refused", "1");
         alert_queue_add(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.2", "refused", "2");
-        notify_subscribers(desk, ALERT_DOWN, "node-down", "alpha", "silent", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "alpha", "silent", nullptr);
         alert_queue_set_role(desk, ALERT_QUEUE_LEADER);
         until(1);
         assert_int_equal(message_of(0, first), 3);
@@ -570,12 +570,12 @@ static void invalid_utf8_does_not_lose_a_mail(void **state)
         while (strlen(text) < sizeof(text) - 2)
                 strcat(text, "д");
         hold_back();
-        notify_subscribers(desk, ALERT_DOWN, "group-failed", "web", text, NULL);
+        notify_subscribers(desk, ALERT_DOWN, "group-failed", "web", text, nullptr);
         notify_subscribers(desk, ALERT_DOWN, "group-failed", "shop",
-                           "L\366sung für Kühlung\n\nforged  up  web", NULL);
+                           "L\366sung für Kühlung\n\nforged  up  web", nullptr);
         alert_queue_set_role(desk, ALERT_QUEUE_LEADER);
         until(0);
-        json_t *json = json_loadb(told(), strcspn(told(), "\n"), 0, NULL);
+        json_t *json = json_loadb(told(), strcspn(told(), "\n"), 0, nullptr);
         assert_non_null(json);
         const char *body = json_string_value(json_object_get(json, "body"));
         assert_non_null(strstr(body, "xдддддд"));
@@ -589,7 +589,7 @@ static size_t count_of(const char *text, const char *what)
 {
         size_t n = 0;
 
-        for (; (text = strstr(text, what)) != NULL; text++)
+        for (; (text = strstr(text, what)) != nullptr; text++)
                 n++;
         return n;
 }
@@ -603,14 +603,15 @@ static void permanent_rejection_does_not_block_the_queue(void **state)
         begin("alert mail { to = root  gather = 50ms }");
         make_server("case $m in *poison*) echo 554 no such words; exit 3;; esac; echo taken >>told");
         for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
-                notify_subscribers(desk, ALERT_DOWN, "group-failed", names[i], i == 2 ? "poison" : "", NULL);
+                notify_subscribers(desk, ALERT_DOWN, "group-failed", names[i], i == 2 ? "poison" : "",
+                                   nullptr);
                 usleep(2);
         }
         until(0);
         /* what was taken: messages that are followed by that word */
         char *text = strdup(told()), *line = text;
         size_t seen[ARRAY_SIZE(names)] = {0};
-        for (char *end; (end = strchr(line, '\n')) != NULL; line = end + 1) {
+        for (char *end; (end = strchr(line, '\n')) != nullptr; line = end + 1) {
                 *end = '\0';
                 for (size_t i = 0; strncmp(end + 1, "taken", 5) == 0 && i < ARRAY_SIZE(names); i++) {
                         char subject[32];
@@ -635,9 +636,10 @@ static void only_the_failed_recipient_is_retried(void **state)
         make_server("case $m in *'\"to\":[\"ops\",\"full\"]'*) echo 'mail: <full>: 452 full'; echo full;; "
                     "*) test -e works || { echo 452 full; exit 1; };; esac");
         unlink("works");
-        notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", nullptr);
         until(2);
-        notify_subscribers(desk, ALERT_DOWN, "node-down", "b", "", NULL); /* the others do not wait for it */
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "b", "",
+                           nullptr); /* the others do not wait for it */
         for (int i = 0; i < 500 && count_of(told(), "[\"ops\",\"full\"]") < 2; i++)
                 uv_run(&loop, UV_RUN_ONCE);
         assert_int_equal(count_of(told(), "[\"ops\",\"full\"]"), 2);
@@ -660,20 +662,20 @@ static void notices_leave_room_for_failures(void **state)
         begin("alert exec { most = \"12 in 1h\"  command = \"/bin/sh -c 'echo $HAVEN_ALERT $HAVEN_SUBJECT "
               ">>told'\" }");
         for (int i = 0; i < 20; i++)
-                notify_subscribers(desk, i % 2 ? ALERT_UP : ALERT_MOVED, "group-started", "web", "", NULL);
+                notify_subscribers(desk, i % 2 ? ALERT_UP : ALERT_MOVED, "group-started", "web", "", nullptr);
         run_until(are_left, 11);
         alert_queue_get_status(desk, &v);
         assert_int_equal(v.waiting, 11);
         assert_non_null(strstr(
                 v.delivery_problem,
                 "alert exec: rate limit of 12 messages in 1 h reached for informational alerts; next delivery at "));
-        notify_subscribers(desk, ALERT_DOWN, "node-down", "beta", "", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "beta", "", nullptr);
         until(10);
         assert_non_null(strstr(told(), "down beta\n"));
         /* what was said of the same thing before it failed comes before that */
-        notify_subscribers(desk, ALERT_UP, "node-up", "gamma", "", NULL);
+        notify_subscribers(desk, ALERT_UP, "node-up", "gamma", "", nullptr);
         usleep(2);
-        notify_subscribers(desk, ALERT_DOWN, "node-down", "gamma", "", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "gamma", "", nullptr);
         until(12);
         assert_non_null(strstr(told(), "up gamma\ndown gamma\n"));
         end();
@@ -823,9 +825,9 @@ static void full_queue_keeps_outages_and_other_alerts(void **state)
               "alert exec { name = b  command = \"/bin/sh -ec '" RECORD "'\" }");
         hold_back();
         plant(ALERT_DOWN, "web", SEVERITY_SERVICE_DOWN, 60, "");
-        alert_queue_add(desk, 1, ALERT_UP, "node-up", "alpha", "", NULL);
+        alert_queue_add(desk, 1, ALERT_UP, "node-up", "alpha", "", nullptr);
         for (int i = 0; i < ALERT_QUEUE_CAPACITY; i++)
-                alert_queue_add(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.1", "", NULL);
+                alert_queue_add(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.1", "", nullptr);
         assert_true(is_drop_reported_after(span_s(880)) && !is_drop_reported_after(span_s(900)));
         alert_queue_set_role(desk, ALERT_QUEUE_LEADER);
         deliver_all_but(ALERT_QUEUE_CAPACITY - 2);
@@ -874,7 +876,7 @@ static void a_mon_script_is_called_as_mon_calls_it(void **state)
 
 static int make_directory(void **state)
 {
-        return mkdtemp(directory) == NULL || chdir(directory) == -1 ? -1 : 0;
+        return mkdtemp(directory) == nullptr || chdir(directory) == -1 ? -1 : 0;
 }
 
 static int remove_directory(void **state)

@@ -45,7 +45,7 @@ int hostile_start(void **state)
                 prctl(PR_SET_PDEATHSIG, SIGKILL);
                 dup2(in[0], 0);
                 dup2(out[1], 1);
-                execl(hostile_python, hostile_python, hostile_script, NULL);
+                execl(hostile_python, hostile_python, hostile_script, nullptr);
                 _exit(127);
         }
         close(in[0]);
@@ -63,6 +63,6 @@ int hostile_start(void **state)
 int hostile_stop(void **state)
 {
         close(hostile.stdin_fd);
-        waitpid(hostile.pid, NULL, 0);
+        waitpid(hostile.pid, nullptr, 0);
         return 0;
 }

@@ -19,7 +19,7 @@ static void on_result(void *user, uint32_t id, const struct check_result *result
 
         assert_true(id < STAGE_IDS);
         s->last[id] = *result;
-        s->last[id].text = s->last[id].message = NULL;
+        s->last[id].text = s->last[id].message = nullptr;
         snprintf(s->text[id], REASON_TEXT_SIZE, "%s", result->text);
         s->results[id]++;
         if (result->changed)
@@ -58,7 +58,7 @@ void stage_until(struct stage *s, stage_done_fn *done, int arg, const char *what
         uv_timer_start(&timer, on_impatient, PATIENCE_MS, 0);
         while (!over && !done(s, arg))
                 uv_run(&s->loop, UV_RUN_ONCE);
-        uv_close((uv_handle_t *)&timer, NULL);
+        uv_close((uv_handle_t *)&timer, nullptr);
         uv_run(&s->loop, UV_RUN_NOWAIT);
         if (over)
                 fail_msg("waited in vain for %s; newest: %s", what, s->text[arg & 0x3f]);

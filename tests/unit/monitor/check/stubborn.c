@@ -12,7 +12,7 @@ int main(int argc, char **argv)
         if (argc != 2 || setresuid(other, other, other) == -1)
                 return 2;
         f = fopen(argv[1], "w");
-        if (f == NULL)
+        if (f == nullptr)
                 return 2;
         fprintf(f, "%d\n", (int)getpid());
         fclose(f);

@@ -213,5 +213,5 @@ int main(void)
                 cmocka_unit_test(test_radius_responses_are_parsed),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -81,7 +81,7 @@ static void web_run(void)
 
                 prctl(PR_SET_PDEATHSIG, SIGKILL);
                 snprintf(path, sizeof(path), "%s/nginx.conf", web.directory);
-                execl(nginx_path, nginx_path, "-p", web.directory, "-c", path, NULL);
+                execl(nginx_path, nginx_path, "-p", web.directory, "-c", path, nullptr);
                 _exit(127);
         }
 }
@@ -99,7 +99,7 @@ static void web_open(void)
 static void web_kill(void)
 {
         kill(web.pid, SIGKILL);
-        waitpid(web.pid, NULL, 0);
+        waitpid(web.pid, nullptr, 0);
         web.pid = 0;
 }
 
@@ -308,7 +308,7 @@ static int accept_all(int fd)
 {
         int n = 0;
 
-        for (int got; (got = accept(fd, NULL, NULL)) != -1; n++)
+        for (int got; (got = accept(fd, nullptr, nullptr)) != -1; n++)
                 close(got);
         return n;
 }
@@ -550,7 +550,7 @@ static void status_line(int pid, const char *name, char *value, size_t size)
         f = fopen(path, "r");
         assert_non_null(f);
         value[0] = '\0';
-        while (fgets(line, sizeof(line), f) != NULL)
+        while (fgets(line, sizeof(line), f) != nullptr)
                 if (strncmp(line, name, strlen(name)) == 0 && line[strlen(name)] == ':')
                         snprintf(value, size, "%s", line + strlen(name) + 2);
         fclose(f);
@@ -614,7 +614,7 @@ static void on_caller(uv_poll_t *poll, int status, int events)
         const int *listener = poll->data;
         int fd;
 
-        while ((fd = accept4(*listener, NULL, NULL, SOCK_CLOEXEC)) != -1)
+        while ((fd = accept4(*listener, nullptr, nullptr, SOCK_CLOEXEC)) != -1)
                 close(fd);
 }
 
@@ -652,7 +652,7 @@ static void test_unchanged_state_is_confirmed(void **state)
                 assert_true(span_between(up, now.probed_at).us > 0);
                 assert_true(now.duration.us >= 0 && instant_before(now.since, now.probed_at));
         }
-        uv_close((uv_handle_t *)&poll, NULL);
+        uv_close((uv_handle_t *)&poll, nullptr);
         uv_run(&stage.loop, UV_RUN_NOWAIT);
         close(listener);
 }

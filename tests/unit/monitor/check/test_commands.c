@@ -104,7 +104,7 @@ static void test_exit_status_is_interpreted_by_style(void **state)
         static char *argv[ARRAY_SIZE(cases)][4];
 
         for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
-                memcpy(argv[i], (char *[]){"/bin/sh", "-c", cases[i].script, NULL}, sizeof(argv[i]));
+                memcpy(argv[i], (char *[]){"/bin/sh", "-c", cases[i].script, nullptr}, sizeof(argv[i]));
                 struct config_check c = command_check(cases[i].style, argv[i]);
                 c.command.warning = (int)cases[i].warning;
                 look((uint32_t)i, &c, cases[i].reason);
@@ -122,9 +122,9 @@ static void test_a_monitor_is_called_as_mon_does(void **state)
                 "echo \"$1 $2 $3 $MON_GROUP $MON_SERVICE $MON_STATEDIR [$MON_LAST_SUMMARY] $MINE\"; exit 1",
                 "sh",
                 "-x",
-                NULL};
-        static char *hosts[] = {"alpha", "beta", NULL};
-        static char *environment[] = {"MON_STATEDIR=/elsewhere", "MINE=yes", NULL};
+                nullptr};
+        static char *hosts[] = {"alpha", "beta", nullptr};
+        static char *environment[] = {"MON_STATEDIR=/elsewhere", "MINE=yes", nullptr};
         struct config_check c = command_check(COMMAND_MON, argv);
 
         c.command.hosts = hosts;
@@ -138,7 +138,7 @@ static void test_a_monitor_is_called_as_mon_does(void **state)
 
 static void test_missing_program_is_a_local_error(void **state)
 {
-        static char *argv[] = {"/nonexistent/program", NULL};
+        static char *argv[] = {"/nonexistent/program", nullptr};
         struct config_check c = command_check(COMMAND_EXIT, argv);
 
         look(1, &c, REASON_LOCAL_ERROR);
@@ -158,7 +158,7 @@ static void test_missing_interpreter_is_reported(void **state)
                 {"echo OK\n", "such as #!/bin/sh"},
                 {"#!/nonexistent/sh\necho OK\n", "interpreter in its #! line does not"}};
         char path[200];
-        char *argv[] = {path, NULL};
+        char *argv[] = {path, nullptr};
 
         for (uint32_t i = 0; i < ARRAY_SIZE(cases); i++) {
                 snprintf(path, sizeof(path), "%s/script%u", directory, i);
@@ -173,7 +173,7 @@ static void test_missing_interpreter_is_reported(void **state)
 
 static void test_local_errors_are_counted_like_failures(void **state)
 {
-        static char *argv[] = {"/bin/sh", "-c", NULL, NULL};
+        static char *argv[] = {"/bin/sh", "-c", nullptr, nullptr};
         char script[160];
         struct config_check c;
 
@@ -234,7 +234,7 @@ static int pid_in(const char *name)
 
 static bool is_said_to_stay(const struct stage *s, int id)
 {
-        return strstr(s->text[id], "the check command is still running and cannot be killed") != NULL;
+        return strstr(s->text[id], "the check command is still running and cannot be killed") != nullptr;
 }
 
 static bool is_another(const struct stage *s, int pid)
@@ -245,7 +245,7 @@ static bool is_another(const struct stage *s, int pid)
 /* One that ignores SIGTERM, closes its output, and has a child in its session and one that left it. */
 static void test_hung_command_is_killed_with_its_children(void **state)
 {
-        static char *argv[] = {"/bin/sh", "-c", NULL, NULL};
+        static char *argv[] = {"/bin/sh", "-c", nullptr, nullptr};
         struct config_check c;
         int first, left;
 
@@ -281,7 +281,7 @@ static void make_stubborn(const char *path)
 
 static void test_unkillable_command_blocks_nothing(void **state)
 {
-        static char *stubborn[] = {NULL, NULL, NULL}, *other[] = {"/bin/true", NULL};
+        static char *stubborn[] = {nullptr, nullptr, nullptr}, *other[] = {"/bin/true", nullptr};
         struct config_check c;
         struct statvfs fs;
         int pid;
@@ -313,7 +313,7 @@ static void test_unkillable_command_blocks_nothing(void **state)
 
 static void test_commands_end_with_the_checker(void **state)
 {
-        static char *argv[] = {"/bin/sh", "-c", NULL, NULL};
+        static char *argv[] = {"/bin/sh", "-c", nullptr, nullptr};
         struct config_check c;
         int pid, checker;
 
@@ -390,7 +390,7 @@ static void test_local_checks_detect_their_targets(void **state)
 
 static void test_a_command_runs_as_its_user(void **state)
 {
-        char *argv[] = {"/bin/sh", "-c", "echo $(id -un):$(id -gn) $USER $HOME; false", NULL};
+        char *argv[] = {"/bin/sh", "-c", "echo $(id -un):$(id -gn) $USER $HOME; false", nullptr};
         struct config_check c = command_check(COMMAND_EXIT, argv);
 
         if (geteuid() != 0)
@@ -399,7 +399,7 @@ static void test_a_command_runs_as_its_user(void **state)
         look(1, &c, REASON_COMMAND_FAILED);
         assert_non_null(strstr(stage.text[1], "root:root root /root"));
         c.command.user = "nobody:daemon";
-        c.command.environment = (char *[]){"HOME=/srv", NULL};
+        c.command.environment = (char *[]){"HOME=/srv", nullptr};
         look(2, &c, REASON_COMMAND_FAILED);
         assert_non_null(strstr(stage.text[2], "nobody:daemon nobody /srv"));
         c.command.user = "haven-absent";
@@ -409,7 +409,7 @@ static void test_a_command_runs_as_its_user(void **state)
         look(4, &c, REASON_LOCAL_ERROR);
         assert_non_null(strstr(stage.text[4], "user group haven-absent does not exist"));
 
-        c.command.argv = (char *[]){"/bin/sleep", "600", NULL};
+        c.command.argv = (char *[]){"/bin/sleep", "600", nullptr};
         c.command.user = "daemon";
         c.timeout = span_ms(500);
         look(5, &c, REASON_COMMAND_TIMEOUT);
@@ -418,7 +418,7 @@ static void test_a_command_runs_as_its_user(void **state)
 static void test_the_user_of_a_check_can_change_and_its_state_is_saved(void **state)
 {
         struct config_check c =
-                command_check(COMMAND_EXIT, (char *[]){"/bin/sh", "-c", "test $(id -u) = 0", NULL});
+                command_check(COMMAND_EXIT, (char *[]){"/bin/sh", "-c", "test $(id -u) = 0", nullptr});
         char *path = stage_text("%s/saved", directory), text[REASON_TEXT_SIZE];
         struct check_result result;
         struct checker *next;
@@ -426,13 +426,13 @@ static void test_the_user_of_a_check_can_change_and_its_state_is_saved(void **st
         if (geteuid() != 0)
                 skip();
         for (int i = 0; i < 4; i++) {
-                c.command.user = i % 2 ? "root" : NULL;
+                c.command.user = i % 2 ? "root" : nullptr;
                 look(1, &c, i % 2 ? REASON_OK : REASON_COMMAND_FAILED);
         }
         stage_until_state(&stage, 1, CHECK_STATE_UP);
         assert_int_equal(checker_pid(stage.checker), 0);
         assert_int_equal(checker_save_states(stage.checker, path), 0);
-        assert_int_equal(checker_new(&stage.loop, checker_path, NULL, NULL, &next), 0);
+        assert_int_equal(checker_new(&stage.loop, checker_path, nullptr, nullptr, &next), 0);
         assert_int_equal(checker_load_states(next, path), 0);
         assert_int_equal(checker_start_check(next, 1, &c), 0);
         assert_true(checker_get_result(next, 1, &result, text));
@@ -462,5 +462,5 @@ int main(int argc, char **argv)
                 return 2;
         checker_path = argv[1];
         stubborn_path = argv[2];
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

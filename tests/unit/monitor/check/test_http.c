@@ -69,8 +69,8 @@ static void check_split(const struct example *e, enum http_event event, bool at_
         if (run.event != event || http_response_complete_at_eof(&run.response) != at_eof)
                 fail_msg("event %d with a split at %zu and a step of %zu: %s", run.event, first, step,
                          e->text);
-        assert_int_equal(run.response.error != NULL, event == HTTP_MALFORMED);
-        if (e->body == NULL)
+        assert_int_equal(run.response.error != nullptr, event == HTTP_MALFORMED);
+        if (e->body == nullptr)
                 return;
         assert_int_equal(run.status, e->status);
         assert_string_equal(run.body, e->body);
@@ -250,9 +250,9 @@ static void test_supported_urls(void **state)
                 {"HTTP://10.0.0.1:65535/a@b?c=:#d", "10.0.0.1", 65535, "10.0.0.1:65535", "/a@b?c=:"},
                 {"http://[2001:db8::1]/\xc3\xa4", "2001:db8::1", 80, "[2001:db8::1]", "/\xc3\xa4"},
                 {"http://[::1]:8080?a", "::1", 8080, "[::1]:8080", "?a"},
-                {"http://[fe80::1%25eth0]/", NULL, 80, "[fe80::1%25eth0]", "/"},
-                {"http://a-b_c.example:81#d", NULL, 81, "a-b_c.example:81", ""},
-                {"http://a-name-that-is-longer-than-the-text-of-any-ip-address.example/", NULL, 80,
+                {"http://[fe80::1%25eth0]/", nullptr, 80, "[fe80::1%25eth0]", "/"},
+                {"http://a-b_c.example:81#d", nullptr, 81, "a-b_c.example:81", ""},
+                {"http://a-name-that-is-longer-than-the-text-of-any-ip-address.example/", nullptr, 80,
                  "a-name-that-is-longer-than-the-text-of-any-ip-address.example", "/"},
         };
 
@@ -261,7 +261,7 @@ static void test_supported_urls(void **state)
                 char ip[IP_TEXT_SIZE];
 
                 assert_true(http_url_parse(rows[i].text, &url));
-                if (rows[i].ip == NULL)
+                if (rows[i].ip == nullptr)
                         assert_int_equal(url.ip.family, 0);
                 else
                         assert_string_equal(ip_format(&url.ip, ip), rows[i].ip);
@@ -318,5 +318,5 @@ int main(void)
                 cmocka_unit_test(test_unsupported_urls),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

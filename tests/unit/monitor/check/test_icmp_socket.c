@@ -18,7 +18,7 @@ static void test_sending_resumes_after_an_error_with_a_full_buffer(void **state)
         on_socket(&endpoint.poll, UV_EBADF, 0);
         uv_run(&loop, UV_RUN_NOWAIT);
         assert_false(endpoint.full);
-        uv_close((uv_handle_t *)&endpoint.poll, NULL);
+        uv_close((uv_handle_t *)&endpoint.poll, nullptr);
         uv_run(&loop, UV_RUN_DEFAULT);
         assert_int_equal(uv_loop_close(&loop), 0);
         close(endpoint.fd);
@@ -29,5 +29,5 @@ int main(void)
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(test_sending_resumes_after_an_error_with_a_full_buffer)};
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -73,7 +73,7 @@ static void test_each_server_fault_has_its_reason(void **state)
                 struct config_check c = http_check("127.0.0.1", hostile_port(rows[i].server), "/");
                 c.timeout = c.interval = c.quick = span_s(2); /* enough for a busy machine, too */
 
-                c.http.expect = rows[i].expect[0] == '\0' ? NULL : stage_text("%s", rows[i].expect);
+                c.http.expect = rows[i].expect[0] == '\0' ? nullptr : stage_text("%s", rows[i].expect);
                 start(i, &c);
         }
         for (uint32_t i = 0; i < ARRAY_SIZE(rows); i++) {
@@ -110,7 +110,8 @@ static void test_unusual_valid_responses_pass(void **state)
                 c.http.status.range[0].from = 100;
                 if (strcmp(rows[i / 2].path, "/portal") == 0)
                         c.http.redirect = HTTP_REDIRECT_FOLLOW;
-                c.http.expect = rows[i / 2].expect == NULL ? NULL : stage_text("%s", rows[i / 2].expect);
+                c.http.expect =
+                        rows[i / 2].expect == nullptr ? nullptr : stage_text("%s", rows[i / 2].expect);
                 start(i, &c);
         }
         for (uint32_t i = 0; i < 2 * ARRAY_SIZE(rows); i++)
@@ -125,13 +126,13 @@ static void test_mail_responses_are_evaluated_and_quoted(void **state)
                 enum probe_reason reason;
                 const char *text;
         } rows[] = {
-                {CHECK_POP3, "oldpost", NULL, REASON_OK, ""},
+                {CHECK_POP3, "oldpost", nullptr, REASON_OK, ""},
                 {CHECK_POP3, "oldpost", "secret", REASON_OK, ""},
                 {CHECK_SMTP, "hashes", "secret", REASON_OK, ""},
                 {CHECK_SMTP, "hashes", "wrong", REASON_DENIED, "refused: 535 5.7.8 no, Anna"},
                 {CHECK_SMTP, "hashes_login", "secret", REASON_OK, ""},
                 {CHECK_SMTP, "hashes_login", "wrong", REASON_DENIED, "refused: 535 5.7.8 no, Anna"},
-                {CHECK_SMTP, "busy", NULL, REASON_BAD_RESPONSE, "421 too many of you"},
+                {CHECK_SMTP, "busy", nullptr, REASON_BAD_RESPONSE, "421 too many of you"},
         };
 
         for (uint32_t i = 0; i < ARRAY_SIZE(rows); i++) {
@@ -139,7 +140,7 @@ static void test_mail_responses_are_evaluated_and_quoted(void **state)
 
                 c.timeout = c.interval = c.quick = span_s(2);
                 c.port = (uint16_t)hostile_port(rows[i].server);
-                if (rows[i].password != NULL) {
+                if (rows[i].password != nullptr) {
                         c.login.user = stage_text("anna");
                         c.login.password = stage_text("%s", rows[i].password);
                 }
@@ -147,7 +148,7 @@ static void test_mail_responses_are_evaluated_and_quoted(void **state)
         }
         for (uint32_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 stage_until_reason(&stage, i, rows[i].reason);
-                if (strstr(stage.text[i], rows[i].text) == NULL)
+                if (strstr(stage.text[i], rows[i].text) == nullptr)
                         fail_msg("%s", stage.text[i]);
         }
 }
@@ -180,18 +181,18 @@ static void test_libcurl_gives_the_same_results(void **state)
                 const char *server, *expect;
                 enum probe_reason reason;
         } rows[] = {
-                {"silent", NULL, REASON_RESPONSE_TIMEOUT},
-                {"headers", NULL, REASON_BAD_RESPONSE},
-                {"body", NULL, REASON_OK},
+                {"silent", nullptr, REASON_RESPONSE_TIMEOUT},
+                {"headers", nullptr, REASON_BAD_RESPONSE},
+                {"body", nullptr, REASON_OK},
                 {"body", "the end", REASON_MISMATCH},
-                {"reset", NULL, REASON_RESET},
-                {"closed", NULL, REASON_CLOSED},
-                {"short", NULL, REASON_CLOSED},
-                {"noise", NULL, REASON_BAD_RESPONSE},
-                {"status", NULL, REASON_BAD_STATUS},
-                {"gone", NULL, REASON_REFUSED},
+                {"reset", nullptr, REASON_RESET},
+                {"closed", nullptr, REASON_CLOSED},
+                {"short", nullptr, REASON_CLOSED},
+                {"noise", nullptr, REASON_BAD_RESPONSE},
+                {"status", nullptr, REASON_BAD_STATUS},
+                {"gone", nullptr, REASON_REFUSED},
                 {"bomb", "   ", REASON_MISMATCH},
-                {"redirect", NULL, REASON_BAD_RESPONSE},
+                {"redirect", nullptr, REASON_BAD_RESPONSE},
         };
         struct config_check c, direct;
         uint32_t n = ARRAY_SIZE(rows);
@@ -199,7 +200,7 @@ static void test_libcurl_gives_the_same_results(void **state)
         for (uint32_t i = 0; i < n; i++) {
                 c = http_check("user@127.0.0.1", hostile_port(rows[i].server), "/");
                 c.timeout = c.interval = c.quick = span_s(2); /* enough for a busy machine, too */
-                c.http.expect = rows[i].expect == NULL ? NULL : stage_text("%s", rows[i].expect);
+                c.http.expect = rows[i].expect == nullptr ? nullptr : stage_text("%s", rows[i].expect);
                 c.http.redirect = HTTP_REDIRECT_FOLLOW;
                 start(i, &c);
         }
@@ -209,7 +210,7 @@ static void test_libcurl_gives_the_same_results(void **state)
         start(n + 3, &direct);
         direct.http.url = stage_text("http://127.0.0.1:%d/", hostile_port("status"));
         start(n + 4, &direct);
-        c.http.expect = NULL;
+        c.http.expect = nullptr;
         c.http.url = stage_text("https://127.0.0.1:%d/", hostile_port("valid"));
         c.http.expect = stage_text("safe");
         start(n, &c);
@@ -261,30 +262,30 @@ static void test_dns_answers_are_evaluated(void **state)
                 {"two.example", DNS_TXT, "hello", REASON_MISMATCH},
                 {"two.example", DNS_TXT, "hello", REASON_OK, .others = true},
                 {"two.example", DNS_TXT, "neither", REASON_MISMATCH, .others = true},
-                {"good.example", DNS_A, NULL, REASON_OK},
+                {"good.example", DNS_A, nullptr, REASON_OK},
                 {"good.example", DNS_A, "10.0.0.7", REASON_OK},
                 {"good.example", DNS_A, "10.0.0.8", REASON_MISMATCH},
                 {"good.example", DNS_MX, "10 MAIL.good.example.", REASON_OK},
                 {"good.example", DNS_TXT, "hello", REASON_OK},
                 {"good.example", DNS_SOA, "42", REASON_OK},
-                {"repeated.example", DNS_A, NULL, REASON_OK},
-                {"none.example", DNS_A, NULL, REASON_NAME_NOT_FOUND},
-                {"empty.example", DNS_A, NULL, REASON_NAME_NOT_FOUND},
-                {"failing.example", DNS_A, NULL, REASON_BAD_RESPONSE},
-                {"broken.example", DNS_A, NULL, REASON_BAD_RESPONSE},
-                {"silent.example", DNS_A, NULL, REASON_DATAGRAM_TIMEOUT},
-                {"liar.example", DNS_A, NULL, REASON_DATAGRAM_TIMEOUT},
+                {"repeated.example", DNS_A, nullptr, REASON_OK},
+                {"none.example", DNS_A, nullptr, REASON_NAME_NOT_FOUND},
+                {"empty.example", DNS_A, nullptr, REASON_NAME_NOT_FOUND},
+                {"failing.example", DNS_A, nullptr, REASON_BAD_RESPONSE},
+                {"broken.example", DNS_A, nullptr, REASON_BAD_RESPONSE},
+                {"silent.example", DNS_A, nullptr, REASON_DATAGRAM_TIMEOUT},
+                {"liar.example", DNS_A, nullptr, REASON_DATAGRAM_TIMEOUT},
         };
 
         for (uint32_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 struct config_check c = any_check(CHECK_DNS);
-                char *expect[] = {(char *)rows[i].expect, NULL};
+                char *expect[] = {(char *)rows[i].expect, nullptr};
 
                 c.port = (uint16_t)hostile_port("names");
                 c.dns.name = stage_text("%s", rows[i].name);
                 c.dns.type = rows[i].type;
                 c.dns.others = rows[i].others;
-                if (rows[i].expect != NULL)
+                if (rows[i].expect != nullptr)
                         c.dns.expect = expect;
                 start(i, &c);
         }
@@ -360,7 +361,7 @@ static void test_mirror_check_tolerates_limited_lag(void **state)
         }
         for (uint32_t i = 0; i < ARRAY_SIZE(rows); i++) {
                 stage_until_reason(&stage, i, rows[i].reason);
-                if (strstr(stage.text[i], rows[i].text) == NULL)
+                if (strstr(stage.text[i], rows[i].text) == nullptr)
                         fail_msg("%s", stage.text[i]);
         }
 }
@@ -414,7 +415,7 @@ static int parent_of(int pid)
         snprintf(path, sizeof(path), "/proc/%d/stat", pid);
         (void)file_read(path, text, sizeof(text) - 1);
         end = strrchr(text, ')');
-        return end != NULL && sscanf(end, ") %*c %d", &parent) == 1 ? parent : 0;
+        return end != nullptr && sscanf(end, ") %*c %d", &parent) == 1 ? parent : 0;
 }
 
 /* The program that looks at a database for this checker; 0: there is none now. */
@@ -425,7 +426,7 @@ static int look_pid(const struct stage *s)
         int found = 0;
 
         assert_non_null(all);
-        while (found == 0 && (entry = readdir(all)) != NULL) {
+        while (found == 0 && (entry = readdir(all)) != nullptr) {
                 int pid = atoi(entry->d_name), parent = pid > 0 ? parent_of(pid) : 0;
                 char path[40], program[128] = "";
 
@@ -433,7 +434,7 @@ static int look_pid(const struct stage *s)
                         continue;
                 snprintf(path, sizeof(path), "/proc/%d/exe", pid);
                 if (readlink(path, program, sizeof(program) - 1) > 0 &&
-                    strstr(program, "haven-look-") != NULL)
+                    strstr(program, "haven-look-") != nullptr)
                         found = pid;
         }
         closedir(all);
@@ -523,7 +524,7 @@ static bool is_over(const struct stage *s, int id)
         return s->last[id].reason == REASON_OK &&
                strstr(s->text[id],
                       "the last reported failure (trap) has expired, because it is older than the setting 'lasts' allows") !=
-                       NULL;
+                       nullptr;
 }
 
 static void test_trap_result_lasts_until_the_next_trap(void **state)

@@ -57,7 +57,7 @@ static void test_late_responses_pass_as_slow(void **state)
         checks[1].port = (uint16_t)hostile_port("slow_mail");
         checks[2].port = (uint16_t)hostile_port("names");
         checks[2].dns.name = stage_text("delayed.example");
-        checks[3].command.argv = (char *[]){stage_text("/bin/sleep"), stage_text("2"), NULL};
+        checks[3].command.argv = (char *[]){stage_text("/bin/sleep"), stage_text("2"), nullptr};
         for (uint32_t id = 0; id < count; id++)
                 start_with_defaults(id, checks[id]);
         for (uint32_t id = 0; id < count; id++) {
@@ -70,7 +70,7 @@ static void test_hung_server_stalls_and_is_down_after_one_wait(void **state)
 {
         struct config_check command = any_check(CHECK_COMMAND);
 
-        command.command.argv = (char *[]){stage_text("/bin/sleep"), stage_text("60"), NULL};
+        command.command.argv = (char *[]){stage_text("/bin/sleep"), stage_text("60"), nullptr};
         start_with_defaults(0, page("silent"));
         start_with_defaults(1, command);
         until_condition(0, CONDITION_OVERDUE);

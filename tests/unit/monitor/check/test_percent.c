@@ -38,5 +38,5 @@ int main(void)
                 cmocka_unit_test(test_counts_whose_product_overflows),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -110,7 +110,7 @@ static void test_timeout_is_reported_once(void **state)
 static void on_heal(uv_timer_t *timer)
 {
         echo_replies("0");
-        uv_close((uv_handle_t *)timer, NULL);
+        uv_close((uv_handle_t *)timer, nullptr);
 }
 
 static void test_lost_first_echo_is_tolerated(void **state)
@@ -178,5 +178,5 @@ int main(void)
                 printf("skipped: a network namespace needs root\n");
                 return 77;
         }
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

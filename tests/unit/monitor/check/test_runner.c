@@ -37,7 +37,7 @@ static void test_timers_fire_by_their_deadline(void **state)
         for (size_t i = 0; i < COUNT(things); i += 5, left--)
                 timer_heap_remove(&heap, &things[i]);
         timer_heap_remove(&heap, &things[0]); /* is not in: ignored */
-        for (struct timer_entry *d; (d = timer_heap_peek(&heap, &by_ms)) != NULL; left--) {
+        for (struct timer_entry *d; (d = timer_heap_peek(&heap, &by_ms)) != nullptr; left--) {
                 assert_true(by_ms >= last && by_ms >= d->earliest_ms);
                 last = by_ms;
                 timer_heap_remove(&heap, d);
@@ -65,7 +65,7 @@ static void on_ready(struct polled_socket *polled, uint32_t events)
         assert_int_equal(read(polled->fd, &byte, 1), 1); /* one only: there may be more */
         if (++end->bytes == 1)
                 poller_rearm(end->poller, polled);
-        if (end->victim != NULL)
+        if (end->victim != nullptr)
                 poller_close_socket(end->poller, &end->victim->polled);
 }
 
@@ -123,5 +123,5 @@ int main(void)
                 cmocka_unit_test(test_socket_is_polled_until_closed),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

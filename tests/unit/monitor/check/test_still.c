@@ -32,7 +32,7 @@ static void on_caller(uv_poll_t *poll, int status, int events)
         struct service *s = poll->data;
 
         if (s->caller == -1)
-                s->caller = accept4(s->fd, NULL, NULL, SOCK_CLOEXEC);
+                s->caller = accept4(s->fd, nullptr, nullptr, SOCK_CLOEXEC);
 }
 
 static int service_open(struct service *s, uv_loop_t *loop)
@@ -96,7 +96,7 @@ static void paused_checker_repeats_its_probe(void **state)
         assert_int_equal(stage.last[1].state, CHECK_STATE_UP);
         assert_int_equal(stage.last[1].since.us, up.us);
 
-        uv_close((uv_handle_t *)&service.poll, NULL);
+        uv_close((uv_handle_t *)&service.poll, nullptr);
         close(service.fd);
         stage_close(&stage);
 }
@@ -110,5 +110,5 @@ int main(int argc, char **argv)
         if (argc != 2)
                 return 2;
         checker_path = argv[1];
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -169,7 +169,7 @@ static void test_invalid_report_is_refused(void **state)
                 .id = 1,
                 .generation = 2,
                 .health = {.state = CHECK_STATE_UP, .since = {5}, .history = 3, .history_length = 2},
-                .outcome = {REASON_BAD_STATUS, 503, {1234}, NULL, {3}, 2},
+                .outcome = {REASON_BAD_STATUS, 503, {1234}, nullptr, {3}, 2},
                 .message = "ok",
                 .probed_at = {9}};
         static const char golden[] = "\3"
@@ -245,7 +245,7 @@ static void test_map_finds_entries_in_any_order(void **state)
         assert_null(check_map_find(&t, 4));
         assert_ptr_equal(check_map_remove(&t, 3), &ids[3]);
         assert_null(check_map_remove(&t, 3));
-        for (uint32_t id = 0; check_map_next(&t, &id) != NULL; id++, n++) {
+        for (uint32_t id = 0; check_map_next(&t, &id) != nullptr; id++, n++) {
                 assert_true(n == 0 || id > last);
                 last = id;
         }
@@ -264,12 +264,12 @@ static void test_words(void **state)
                 {web,
                  {REASON_BAD_STATUS, 503, {0}, "expected 200-399"},
                  "unexpected status 503, expected 200-399"},
-                {web, {REASON_OK, 0, {12000}, NULL}, "succeeded in 12 ms"},
+                {web, {REASON_OK, 0, {12000}, nullptr}, "succeeded in 12 ms"},
                 {web, {REASON_OK, 0, {12000}, "30 days left"}, "succeeded in 12 ms: 30 days left"},
                 {web, {REASON_MISMATCH, 0, {0}, "no 'x'"}, "unexpected response: no 'x'"},
-                {mail, {REASON_REFUSED, 0, {0}, NULL}, "connection refused"},
-                {mail, {REASON_CONNECT_TIMEOUT, 0, {0}, NULL}, "no connection within 500 ms"},
-                {mail, {REASON_UNREACHABLE, 113, {0}, NULL}, "unreachable: No route to host"},
+                {mail, {REASON_REFUSED, 0, {0}, nullptr}, "connection refused"},
+                {mail, {REASON_CONNECT_TIMEOUT, 0, {0}, nullptr}, "no connection within 500 ms"},
+                {mail, {REASON_UNREACHABLE, 113, {0}, nullptr}, "unreachable: No route to host"},
         };
         struct config_check tcp = {.type = CHECK_TCP, .port = 25};
         char text[REASON_TEXT_SIZE], wanted[REASON_TEXT_SIZE], target[CHECK_TARGET_SIZE];
@@ -303,5 +303,5 @@ int main(void)
                 cmocka_unit_test(test_words),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

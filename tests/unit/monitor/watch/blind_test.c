@@ -119,5 +119,5 @@ int main(void)
                 cmocka_unit_test(unknown_state_survives_a_takeover),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -34,7 +34,7 @@ static const char *get(const struct alert_state *b, const char *name,
 {
         const struct alert_record *r = alert_state_get(b, alert_state_key(ALERT_RECORD_SERVICE_STATE, name));
 
-        if (r == NULL)
+        if (r == nullptr)
                 return "";
         memcpy(text, r->bytes, r->size);
         text[r->size] = '\0';
@@ -48,10 +48,10 @@ static void talk(struct alert_state *node[], int a, int b, uint32_t loss)
         size_t n = alert_state_encode_update(node[a], b, post, sizeof(post));
 
         if (n > 0 && dice(100) >= loss)
-                assert_int_equal(alert_state_merge_update(node[b], a, post, n, NULL, NULL), 0);
+                assert_int_equal(alert_state_merge_update(node[b], a, post, n, nullptr, nullptr), 0);
         n = alert_state_encode_update(node[b], a, post, sizeof(post));
         if (n > 0 && dice(100) >= loss)
-                assert_int_equal(alert_state_merge_update(node[a], b, post, n, NULL, NULL), 0);
+                assert_int_equal(alert_state_merge_update(node[a], b, post, n, nullptr, nullptr), 0);
 }
 
 static void talk_all(struct alert_state *node[], int count, uint32_t loss, int rounds)
@@ -259,7 +259,7 @@ static void invalid_message_changes_nothing(void **state)
                         continue; /* a header alone is a post */
                 uint8_t *exact = malloc(cut ? cut : 1);
                 memcpy(exact, post, cut);
-                int r = alert_state_merge_update(node[1], 0, exact, cut, NULL, NULL);
+                int r = alert_state_merge_update(node[1], 0, exact, cut, nullptr, nullptr);
                 assert_true(r == -EBADMSG || alert_state_sequence(node[1]) > seq);
                 seq = alert_state_sequence(node[1]);
                 free(exact);
@@ -268,7 +268,7 @@ static void invalid_message_changes_nothing(void **state)
                 memset(post, 0, sizeof(post));
                 for (size_t k = 0; k < 80; k++)
                         post[k] = (uint8_t)dice(dice(2) ? 4 : 256);
-                (void)alert_state_merge_update(node[1], 0, post, dice(100), NULL, NULL);
+                (void)alert_state_merge_update(node[1], 0, post, dice(100), nullptr, nullptr);
         }
         done(node, 2);
 }
@@ -325,5 +325,5 @@ int main(void)
                 cmocka_unit_test(a_damaged_file_is_refused),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -35,5 +35,5 @@ int main(void)
         const struct CMUnitTest tests[] = {cmocka_unit_test(the_sample_is_read_and_written),
                                            cmocka_unit_test(a_truncated_record_is_rejected)};
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

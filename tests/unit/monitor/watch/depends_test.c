@@ -199,5 +199,5 @@ int main(void)
                 cmocka_unit_test(independent_service_alerts_at_once_after_takeover),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

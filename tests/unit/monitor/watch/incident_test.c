@@ -141,5 +141,5 @@ int main(void)
                 cmocka_unit_test(a_long_subject_ends_with_a_whole_word),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -60,5 +60,5 @@ int main(void)
                 cmocka_unit_test(suppressions_of_the_first_release_are_read),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

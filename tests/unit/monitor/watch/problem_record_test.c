@@ -71,5 +71,5 @@ int main(void)
                 cmocka_unit_test(test_a_problem_is_written_as_recorded),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

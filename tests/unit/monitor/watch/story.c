@@ -18,7 +18,7 @@ void on_mistake(void *user, const char *file, int line, const char *text)
 void begin(struct story *s, const char *text)
 {
         memset(s, 0, sizeof(*s));
-        s->config = config_parse(text, "text", on_mistake, NULL);
+        s->config = config_parse(text, "text", on_mistake, nullptr);
         assert_non_null(s->config);
         s->w = watches_new(s->config);
         s->time = (struct watch_time){

@@ -408,7 +408,7 @@ static void reload_keeps_service_states(void **state)
                              "watch web { hosts = {10.1.0.1} service dns { check tcp { port = 53 } } "
                              "service http { check tcp { port = 80 } } }\n"
                              "alert exec { name = another  command = /x }\n" PAGE,
-                             "fresh", on_mistake, NULL);
+                             "fresh", on_mistake, nullptr);
         w = watches_new(fresh);
         watches_inherit_state(w, s.w);
         watches_free(s.w);
@@ -485,5 +485,5 @@ int main(void)
                 cmocka_unit_test(invalid_record_is_refused),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

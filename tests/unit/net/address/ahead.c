@@ -50,7 +50,7 @@ static void begin(struct node *n, bool adopts)
                 assert_int_equal(vip_gate_add_address(n->takeover, &want.ip, want.prefix, true), 0);
         vip_gate_attach_all(n->takeover);
         assert_true(vip_gate_get_status(n->takeover, why));
-        assert_int_equal(address_new(n->takeover, &want, on_event, NULL, &n->address), 0);
+        assert_int_equal(address_new(n->takeover, &want, on_event, nullptr, &n->address), 0);
         (adopts ? address_adopt(n->address, in_s(60)) : address_acquire(n->address, false, in_s(60)));
 }
 
@@ -127,7 +127,7 @@ static int load_other(void)
 {
         const struct bpf_insn pass[] = {{.code = BPF_ALU64 | BPF_MOV | BPF_K}, {.code = BPF_JMP | BPF_EXIT}};
 
-        return bpf_prog_load(BPF_PROG_TYPE_SCHED_CLS, "other_pass", "GPL", pass, 2, NULL);
+        return bpf_prog_load(BPF_PROG_TYPE_SCHED_CLS, "other_pass", "GPL", pass, 2, nullptr);
 }
 
 int main(void)
@@ -150,7 +150,7 @@ int main(void)
         if (other < 0 || tcx_list_programs(v0, GATE_INGRESS, &list) < 0)
                 printf("skipped: no bpf here, or no TCX\n");
         else
-                r = cmocka_run_group_tests(tests, NULL, NULL);
+                r = cmocka_run_group_tests(tests, nullptr, nullptr);
         lab_unplug();
         lab_close();
         return r;

@@ -134,7 +134,7 @@ int main(void)
                 printf("skipped: %s\n", why);
                 return 77; /* what Meson calls skipped */
         }
-        int r = cmocka_run_group_tests(tests, NULL, NULL);
+        int r = cmocka_run_group_tests(tests, nullptr, nullptr);
         lab_close();
         return r;
 }

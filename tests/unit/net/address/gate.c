@@ -458,5 +458,5 @@ int main(void)
                 return 77;
         }
         lease_gate_free(gate);
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -80,7 +80,7 @@ static unsigned covering(const struct interfaces *all, const char *text)
         struct ip ip;
 
         assert_int_equal(ip_parse(text, &ip), 0);
-        const struct net_interface *link = interfaces_by_subnet(all, &ip, is_111, NULL);
+        const struct net_interface *link = interfaces_by_subnet(all, &ip, is_111, nullptr);
         return link ? link->index : 0;
 }
 
@@ -199,13 +199,13 @@ static void has_other_names(void)
         struct interfaces all = {0};
 
         alternative_names(&all, 2, "eth0",
-                          (const char *[]){"enp0s3", "one-that-is-too-long-for-us", "lan", NULL});
-        alternative_names(&all, 3, "lan", (const char *[]){NULL});
+                          (const char *[]){"enp0s3", "one-that-is-too-long-for-us", "lan", nullptr});
+        alternative_names(&all, 3, "lan", (const char *[]){nullptr});
         uint64_t before = all.changes;
         assert_int_equal(interfaces_by_name(&all, "enp0s3")->index, 2);
         assert_int_equal(interfaces_by_name(&all, "lan")->index, 3); /* its own name comes first */
         assert_null(interfaces_by_name(&all, ""));
-        alternative_names(&all, 2, "eth0", (const char *[]){"wan", NULL});
+        alternative_names(&all, 2, "eth0", (const char *[]){"wan", nullptr});
         assert_true(all.changes > before);
         assert_null(interfaces_by_name(&all, "enp0s3"));
         link_message(&all, RTM_NEWLINK, AF_UNSPEC, 2, "eth0", UP, 6);
@@ -231,5 +231,5 @@ int main(void)
                 cmocka_unit_test(interface_is_found_by_alternative_name),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -248,7 +248,7 @@ static void the_interface_is_found_and_followed_by_its_network(void **state)
         char name[VIP_IFNAME_SIZE];
         bool carrier;
 
-        want(lab, "10.9.0.111/32", NULL);
+        want(lab, "10.9.0.111/32", nullptr);
         assert_string_equal(address_device(lab->address), "v0");
         assert_int_equal(ip_parse("10.9.0.1", &local), 0);
         assert_true(vip_find_interface(lab->takeover, &local, name, &carrier));
@@ -544,7 +544,7 @@ static void on_event_free(void *user, struct address *a, enum address_event even
         on_event(user, a, event, text);
         if (event == ADDRESS_EV_CARRIER_LOST || event == ADDRESS_EV_VERIFIED) {
                 address_free(a);
-                lab->address = NULL;
+                lab->address = nullptr;
         }
 }
 
@@ -558,7 +558,7 @@ static void address_can_be_freed_by_its_callback(void **state)
         assert_int_equal(address_new(lab->takeover, &w, on_event_free, lab, &lab->address), 0);
         address_acquire(lab->address, false, in_s(60));
         await(lab, ADDRESS_EV_VERIFIED, 1);
-        w.device = NULL;
+        w.device = nullptr;
         assert_int_equal(address_new(lab->takeover, &w, on_event_free, lab, &lab->address), 0);
         address_adopt(lab->address, in_s(60));
         here("ip link del v0");
@@ -633,7 +633,7 @@ int main(void)
                 printf("skipped: %s\n", why);
                 return 77; /* what Meson calls skipped */
         }
-        int r = cmocka_run_group_tests(tests, NULL, NULL);
+        int r = cmocka_run_group_tests(tests, nullptr, nullptr);
         lab_close();
         return r;
 }

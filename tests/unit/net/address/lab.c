@@ -62,7 +62,7 @@ void lab_close(void)
         if (peer_pid <= 0)
                 return;
         kill(peer_pid, SIGKILL);
-        waitpid(peer_pid, NULL, 0);
+        waitpid(peer_pid, nullptr, 0);
         peer_pid = 0;
 }
 

@@ -87,8 +87,8 @@ int teardown(void **state)
 
         address_free(lab->address);
         vip_manager_free(lab->takeover);
-        uv_close((uv_handle_t *)&lab->patience, NULL);
-        uv_close((uv_handle_t *)&lab->renewal, NULL);
+        uv_close((uv_handle_t *)&lab->patience, nullptr);
+        uv_close((uv_handle_t *)&lab->renewal, nullptr);
         uv_run(&lab->loop, UV_RUN_DEFAULT);
         int r = uv_loop_close(&lab->loop);
         free(lab);

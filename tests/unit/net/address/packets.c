@@ -254,5 +254,5 @@ int main(void)
                 cmocka_unit_test(announcements_slow_down_but_continue),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -119,7 +119,7 @@ static void run(struct vip_manager *t, const char *text)
         struct address_spec want = {.device = "v0"};
 
         if (ip_parse_prefix(text, &want.ip, &want.prefix) < 0 ||
-            address_new(t, &want, on_event, NULL, &address) < 0)
+            address_new(t, &want, on_event, nullptr, &address) < 0)
                 abort();
         measure(text);
         double bare = idle(on_bare_tick);

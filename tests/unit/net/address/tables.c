@@ -65,7 +65,7 @@ static void changing_table_is_read_completely(void **state)
                 interfaces_free(&all);
         }
         kill(others, SIGKILL);
-        waitpid(others, NULL, 0);
+        waitpid(others, nullptr, 0);
         netlink_close(&n);
 }
 
@@ -82,7 +82,7 @@ static void dump_succeeds_after_an_aborted_dump(void **state)
         struct netlink n;
 
         assert_int_equal(netlink_open(&n), 0);
-        assert_int_equal(netlink_dump(&n, RTM_GETADDR, gives_up, NULL), -ENOMEM);
+        assert_int_equal(netlink_dump(&n, RTM_GETADDR, gives_up, nullptr), -ENOMEM);
         assert_int_equal(netlink_dump(&n, RTM_GETADDR, interfaces_on_message, &all), 0);
         assert_true(all.addresses.count >= ADDRESSES);
         interfaces_free(&all);
@@ -101,7 +101,7 @@ int main(void)
                 printf("skipped: %s\n", why);
                 return 77;
         }
-        int r = cmocka_run_group_tests(tests, NULL, NULL);
+        int r = cmocka_run_group_tests(tests, nullptr, nullptr);
         lab_close();
         return r;
 }

@@ -47,5 +47,5 @@ int main(void)
                 cmocka_unit_test(malformed_reports_are_rejected),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -256,5 +256,5 @@ int main(void)
                 cmocka_unit_test_setup(throttling_pauses_requests, begin),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -75,7 +75,7 @@ static void the_settings_change_the_digest_only_if_they_are_used(void **state)
         assert_null(strstr(plain->text, "provider"));
         assert_true(plain->digest == stated->digest && plain->digest != aws->digest);
         assert_true(region->digest == printed->digest && region->digest != aws->digest);
-        assert_int_equal(config_diff(aws, region, NULL), 1);
+        assert_int_equal(config_diff(aws, region, nullptr), 1);
         struct config *all[] = {plain, aws, stated, region, printed};
         for (size_t i = 0; i < ARRAY_SIZE(all); i++)
                 config_free(all[i]);
@@ -90,5 +90,5 @@ int main(void)
                 cmocka_unit_test(the_settings_change_the_digest_only_if_they_are_used),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

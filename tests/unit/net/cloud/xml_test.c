@@ -46,5 +46,5 @@ int main(void)
                 cmocka_unit_test(other_documents_are_rejected),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -200,5 +200,5 @@ int main(void)
         };
 
         srand(1);
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

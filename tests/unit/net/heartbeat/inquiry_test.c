@@ -107,5 +107,5 @@ int main(void)
                 cmocka_unit_test(unknown_field_is_skipped_unless_required),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -123,5 +123,5 @@ int main(void)
                 cmocka_unit_test(starting_node_is_accepted_with_either_key),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -745,5 +745,5 @@ int main(void)
                 cmocka_unit_test(refusal_names_are_unique),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

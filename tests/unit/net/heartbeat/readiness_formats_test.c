@@ -177,5 +177,5 @@ int main(void)
                 cmocka_unit_test(test_the_recorded_key_notice_is_no_reply),
         };
 
-        return cmocka_run_group_tests(tests, read_size_test_samples, NULL);
+        return cmocka_run_group_tests(tests, read_size_test_samples, nullptr);
 }

@@ -119,7 +119,7 @@ static void scene_free(struct scene *s)
                 transport_free(s->end[i].transport);
                 close(s->master[i]);
         }
-        uv_close((uv_handle_t *)&s->patience, NULL);
+        uv_close((uv_handle_t *)&s->patience, nullptr);
         uv_run(&s->loop, UV_RUN_DEFAULT);
         assert_int_equal(uv_loop_close(&s->loop), 0);
         key_wipe(&s->keys);
@@ -150,8 +150,8 @@ static void carry_until(struct scene *s, const int *counter, int value)
 {
         uv_timer_start(&s->patience, on_patience, PATIENCE_MS, 0);
         while (*counter < value) {
-                carry(s, 0, NULL);
-                carry(s, 1, NULL);
+                carry(s, 0, nullptr);
+                carry(s, 1, nullptr);
                 uv_run(&s->loop, UV_RUN_NOWAIT);
         }
         uv_timer_stop(&s->patience);
@@ -366,5 +366,5 @@ int main(void)
                 cmocka_unit_test(the_time_of_a_heartbeat_is_not_understated),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -155,7 +155,7 @@ static void end_open(struct scene *s, int self)
 static void end_shut(struct scene *s, int self)
 {
         transport_free(s->end[self].transport);
-        s->end[self].transport = NULL;
+        s->end[self].transport = nullptr;
         drain(s);
 }
 
@@ -188,7 +188,7 @@ static void scene_free(struct scene *s)
 {
         for (int i = 0; i < NODES; i++)
                 transport_free(s->end[i].transport);
-        uv_close((uv_handle_t *)&s->patience, NULL);
+        uv_close((uv_handle_t *)&s->patience, nullptr);
         uv_run(&s->loop, UV_RUN_DEFAULT);
         assert_int_equal(uv_loop_close(&s->loop), 0);
         key_wipe(&s->keys);
@@ -614,5 +614,5 @@ int main(void)
                 cmocka_unit_test(link_waits_for_a_missing_address),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

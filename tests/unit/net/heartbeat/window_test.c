@@ -73,5 +73,5 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {cmocka_unit_test(packet_sequences_get_the_expected_verdicts)};
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

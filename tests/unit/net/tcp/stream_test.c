@@ -104,7 +104,7 @@ static bool step(unsigned percent)
         for (const struct datagram *d = arriving; d < arriving + count; d++) {
                 uint64_t fate = sample_number(&net.seed) % 100;
                 if (fate >= percent && fate < 3 * (uint64_t)percent)
-                        enqueue(NULL, d->to, d->bytes, d->size, false);
+                        enqueue(nullptr, d->to, d->bytes, d->size, false);
                 if (fate >= 2 * (uint64_t)percent)
                         assert_true(stream_receive(net.stream[d->to], d->bytes, d->size, net.now));
         }
@@ -252,5 +252,5 @@ int main(void)
                 cmocka_unit_test_setup_teardown(the_recorded_sample_is_read_and_written, set_up, tear_down),
         };
 
-        return sodium_init() < 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
+        return sodium_init() < 0 ? 1 : cmocka_run_group_tests(tests, nullptr, nullptr);
 }

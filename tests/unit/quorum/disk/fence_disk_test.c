@@ -92,7 +92,7 @@ static int end(FILE *agent, char said[static 256])
 static void wait_for_the_pill(void)
 {
         for (int i = 0; i < 3000 && given().number == 0; i++)
-                nanosleep(&(struct timespec){.tv_nsec = 10000000}, NULL);
+                nanosleep(&(struct timespec){.tv_nsec = 10000000}, nullptr);
         assert_int_not_equal(given().number, 0);
         assert_memory_equal(given().boot, life.boot, PILL_BOOT_ID_SIZE);
 }
@@ -119,7 +119,7 @@ static void new_boot_confirms_fencing_at_once(void **state)
         FILE *agent = begin(3000000);
         wait_for_the_pill();
         live(span_s(1000), 0, 2);
-        nanosleep(&(struct timespec){.tv_sec = 1}, NULL); /* it looks five times */
+        nanosleep(&(struct timespec){.tv_sec = 1}, nullptr); /* it looks five times */
         live(span_s(1000), 0, 3);
         assert_int_equal(end(agent, said), 0);
         assert_non_null(strstr(said, "has rebooted"));

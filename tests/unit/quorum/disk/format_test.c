@@ -208,5 +208,5 @@ int main(void)
                 cmocka_unit_test(message_is_read_completely_or_not_at_all),
                 cmocka_unit_test(areas_do_not_overlap),
         };
-        return cmocka_run_group_tests(tests, set_keys, NULL);
+        return cmocka_run_group_tests(tests, set_keys, nullptr);
 }

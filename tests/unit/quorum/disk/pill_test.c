@@ -139,5 +139,5 @@ int main(void)
                 cmocka_unit_test(encoding_is_unchanged),
         };
 
-        return cmocka_run_group_tests(tests, set_keys, NULL);
+        return cmocka_run_group_tests(tests, set_keys, nullptr);
 }

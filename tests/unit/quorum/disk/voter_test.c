@@ -428,5 +428,5 @@ int main(void)
                 cmocka_unit_test_setup(cloned_node_is_detected, begin_all),
                 cmocka_unit_test(promises_hold_in_every_order),
         };
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

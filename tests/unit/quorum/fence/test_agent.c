@@ -152,7 +152,7 @@ static struct config *config_of(const struct bench *b, const char *fences)
                         text[n++] = *c;
         }
         text[n] = '\0';
-        struct config *config = config_parse(text, "test", on_mistake, NULL);
+        struct config *config = config_parse(text, "test", on_mistake, nullptr);
         assert_non_null(config);
         return config;
 }
@@ -335,7 +335,7 @@ static void fencer_can_be_freed_during_an_operation(void **state)
         uv_run(&b->loop, UV_RUN_NOWAIT);
         uv_run(&b->loop, UV_RUN_NOWAIT); /* by now it is started */
         fencer_free(b->fencer);
-        b->fencer = NULL;
+        b->fencer = nullptr;
         uv_run(&b->loop, UV_RUN_DEFAULT);
         assert_false(b->told);
 }
@@ -488,5 +488,5 @@ int main(void)
                 TEST(a_known_storage_agent_stays_off_beside_a_power_switch),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

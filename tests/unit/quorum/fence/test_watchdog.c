@@ -46,5 +46,5 @@ int main(void)
                 cmocka_unit_test(timeout_allows_for_a_killed_havend),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

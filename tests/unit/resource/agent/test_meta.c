@@ -46,7 +46,7 @@ static void metadata_is_converted_to_json(void **state)
                 json_t *said = agent_parse_metadata(row[i].xml, strlen(row[i].xml), why, sizeof(why));
                 for (size_t k = 0; row[i].json[k]; k++)
                         wanted[k] = row[i].json[k] == '\'' ? '"' : row[i].json[k];
-                json_t *expected = json_loads(wanted, 0, NULL);
+                json_t *expected = json_loads(wanted, 0, nullptr);
                 assert_non_null(expected);
                 if (!json_equal(said, expected))
                         fail_msg("%s: %s", row[i].xml, said ? json_dumps(said, 0) : why);
@@ -96,5 +96,5 @@ int main(void)
                 cmocka_unit_test(misplaced_elements_are_harmless),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -63,7 +63,7 @@ static void agent_receives_the_complete_environment(void **state)
 
         stage_init(&s, false);
         struct config_resource *r = stage_ocf(&s);
-        r->ocf.parameters = (char *[]){"device=/dev/sdb1", "options=a b=c", NULL};
+        r->ocf.parameters = (char *[]){"device=/dev/sdb1", "options=a b=c", nullptr};
         r->ocf.check_level = 20;
         r->start_timeout = span_s(90);
         r->status_interval = span_ms(100);
@@ -308,7 +308,7 @@ static struct config_resource *stage_with_metadata(struct stage *s, const char *
 /* Starts resource a with the parameters path=x and rate=1, followed by script b. */
 static void start_reloadable(struct stage *s, const char *reload_action)
 {
-        static char *parameters[] = {"path=x", "rate=1", NULL};
+        static char *parameters[] = {"path=x", "rate=1", nullptr};
 
         stage_with_metadata(s, reload_action)->ocf.parameters = parameters;
         stage_script(s, "b");
@@ -343,10 +343,10 @@ static void a_reloadable_parameter_restarts_nothing(void **state)
         static struct stage s;
 
         start_reloadable(&s, "reload-agent");
-        change_parameters(&s, (char *[]){"path=x", "rate=2", NULL});
+        change_parameters(&s, (char *[]){"path=x", "rate=2", nullptr});
         has(stage_await(&s, ENGINE_INFO), "applied without a restart");
         has(stage_read(&s, "env-reload-agent"), "OCF_RESKEY_rate=2");
-        change_parameters(&s, (char *[]){"path=x", NULL});
+        change_parameters(&s, (char *[]){"path=x", nullptr});
         has(stage_await(&s, ENGINE_INFO), "applied without a restart");
         assert_null(strstr(stage_read(&s, "env-reload-agent"), "OCF_RESKEY_rate"));
         assert_null(strstr(stage_log(&s), "stop"));
@@ -382,7 +382,7 @@ static void a_failed_reload_is_recovered_with_the_new_parameters(void **state)
         start_reloadable(&s, "reload-agent");
         put(&s, "exit-reload-agent", "1");
         put(&s, "say-reload-agent", "ocf-exit-reason:rate is too high\n");
-        change_parameters(&s, (char *[]){"path=x", "rate=2", NULL});
+        change_parameters(&s, (char *[]){"path=x", "rate=2", nullptr});
         has(stage_await(&s, ENGINE_RESOURCE_FAILED), "(action reload-agent): rate is too high");
         stage_await(&s, ENGINE_RESTARTED);
         has(stage_log(&s), "b stop, a stop, a start");
@@ -409,5 +409,5 @@ int main(void)
                 cmocka_unit_test_teardown(a_failed_reload_is_recovered_with_the_new_parameters, stage_clear),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -136,5 +136,5 @@ int main(void)
                 cmocka_unit_test_setup(failed_upgrade_is_repeated_every_minute, reset),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -284,7 +284,7 @@ static void test_plans(void **state)
                 struct drbd_plan p = drbd_plan_next_action(&plan_cases[i].s, &plan_cases[i].w);
                 if (p.action != plan_cases[i].deed)
                         fail_msg("row %zu: %d, not %d", i, p.action, plan_cases[i].deed);
-                assert_true((p.action == DRBD_ACTION_WAIT) == (p.wait_reason != NULL));
+                assert_true((p.action == DRBD_ACTION_WAIT) == (p.wait_reason != nullptr));
         }
 }
 
@@ -563,5 +563,5 @@ int main(void)
                 cmocka_unit_test(test_no_part_of_the_secret_is_shown),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -68,7 +68,7 @@ bool data_replacement_invalidate(struct data_context *of)
 }
 MYSQL_RES *maria_query(struct maria_engine *of, const char *format, ...)
 {
-        return NULL;
+        return nullptr;
 }
 bool maria_quote(const char *name, char quote, char *to, size_t size)
 {
@@ -121,7 +121,7 @@ void data_log_event(struct data_context *of, const char *format, ...)
 
 static int enter_directory(void **state)
 {
-        return mkdtemp(d.settings.data) == NULL ? -1 : chdir(d.settings.data);
+        return mkdtemp(d.settings.data) == nullptr ? -1 : chdir(d.settings.data);
 }
 
 static int remove_directory(void **state)

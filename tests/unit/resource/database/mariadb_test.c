@@ -39,7 +39,7 @@ struct log {
 
 static int enter_place(void **state)
 {
-        return mkdtemp(place) == NULL ? -1 : chdir(place);
+        return mkdtemp(place) == nullptr ? -1 : chdir(place);
 }
 
 static int remove_place(void **state)
@@ -75,8 +75,8 @@ static off_t add_transaction(struct log *log, uint8_t domain, uint8_t server, ui
         char query[64] = {0};
         off_t at = add_event(log, GTID, server, gtid, sizeof(gtid));
 
-        text_copy(query + 14, sizeof(query) - 14, statement == NULL ? "" : statement);
-        add_event(log, statement == NULL ? ROWS : QUERY, server, query, sizeof(query));
+        text_copy(query + 14, sizeof(query) - 14, statement == nullptr ? "" : statement);
+        add_event(log, statement == nullptr ? ROWS : QUERY, server, query, sizeof(query));
         return at;
 }
 
@@ -93,7 +93,7 @@ static void test_end_of_log(void **state)
         for (int flags = 0; flags <= IN_USE; flags++) {
                 struct log log = new_log(flags);
 
-                add_transaction(&log, 0, 7, 5, NULL);
+                add_transaction(&log, 0, 7, 5, nullptr);
                 assert_int_equal(binlog_read_end_state(write_log(&log), &end), 0);
                 assert_int_equal(end.unclean, flags == IN_USE);
                 assert_true(gtid_set_ends_with(&end.position, (struct gtid){0, 7, 5}));
@@ -129,9 +129,9 @@ static void test_surplus(void **state)
         struct binlog_end_state end;
 
         add_event(&log, GTID_LIST, 1, list, sizeof(list));
-        off_t first = add_transaction(&log, 0, 7, 5, NULL);
-        off_t other_domain = add_transaction(&log, 1, 7, 1, NULL);
-        add_transaction(&log, 0, 7, 6, NULL);
+        off_t first = add_transaction(&log, 0, 7, 5, nullptr);
+        off_t other_domain = add_transaction(&log, 1, 7, 1, nullptr);
+        add_transaction(&log, 0, 7, 6, nullptr);
         off_t local = add_transaction(&log, 0, 9, 7, "FLUSH PRIVILEGES");
         const char *path = write_log(&log);
         const struct {

@@ -24,7 +24,7 @@ static struct data_settings s;
 
 static int begin(void **state)
 {
-        if (mkdtemp(place) == NULL)
+        if (mkdtemp(place) == nullptr)
                 return -1;
         s = (struct data_settings){
                 .cluster = "lab", .group = "g", .resource = "r", .node[0] = {.name = "alpha"}};

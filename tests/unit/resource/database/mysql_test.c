@@ -26,7 +26,7 @@ static char directory[] = "/tmp/haven-mysql-XXXXXX";
 
 static int enter_directory(void **state)
 {
-        return mkdtemp(directory) == NULL ? -1 : chdir(directory);
+        return mkdtemp(directory) == nullptr ? -1 : chdir(directory);
 }
 
 static int remove_directory(void **state)
@@ -131,7 +131,7 @@ static void test_diverged_transactions_are_found_in_the_binary_log(void **state)
 
 static void test_overriding_persisted_variables_are_removed(void **state)
 {
-        char *options[] = {"--sync-binlog=1", "--skip-replica-start", "--event-scheduler=OFF", NULL},
+        char *options[] = {"--sync-binlog=1", "--skip-replica-start", "--event-scheduler=OFF", nullptr},
              text[256] = "";
         struct mysqld_persisted found;
 

@@ -45,7 +45,7 @@ void data_set_warning(struct data_context *of, enum data_warning kind, const cha
 
 static int enter_directory(void **state)
 {
-        return mkdtemp(directory) == NULL ? -1 : chdir(directory);
+        return mkdtemp(directory) == nullptr ? -1 : chdir(directory);
 }
 
 static int remove_directory(void **state)

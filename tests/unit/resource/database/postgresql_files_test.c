@@ -80,8 +80,8 @@ uint64_t data_now_ms(void)
 }
 int child_run(struct child_run *run)
 {
-        text_copy(run->output, run->size, rejection == NULL ? "" : rejection);
-        run->status = rejection != NULL;
+        text_copy(run->output, run->size, rejection == nullptr ? "" : rejection);
+        run->status = rejection != nullptr;
         return 0;
 }
 bool pg_run_and_capture(char *const argv[], char *to, size_t size, uint32_t ms)
@@ -121,7 +121,7 @@ void pg_set_interrupt_fd(int fd)
 }
 PGconn *pg_connect_to_primary(struct data_context *of, bool replication, char *why, size_t why_size)
 {
-        return NULL;
+        return nullptr;
 }
 void pg_copy_error_message(const PGconn *conn, char *to, size_t size)
 {
@@ -140,12 +140,12 @@ const char *pg_get_string(const PGresult *result, int row, int column)
 PGresult *pg_query(PGconn *conn, uint32_t ms, const char *sql, int n, const char *const *values,
                    char state[6])
 {
-        const char *const *slots = conn == NULL ? primary_slots : local_slots;
+        const char *const *slots = conn == nullptr ? primary_slots : local_slots;
         PGresAttDesc columns[] = {{.name = (char[]){"slot_name"}}, {.name = (char[]){"physical"}}};
-        PGresult *r = PQmakeEmptyPGresult(NULL, PGRES_TUPLES_OK);
+        PGresult *r = PQmakeEmptyPGresult(nullptr, PGRES_TUPLES_OK);
 
         assert_true(PQsetResultAttrs(r, ARRAY_SIZE(columns), columns));
-        for (int i = 0; slots[i] != NULL; i++)
+        for (int i = 0; slots[i] != nullptr; i++)
                 assert_true(PQsetvalue(r, i, 0, (char *)slots[i], (int)strlen(slots[i])) &&
                             PQsetvalue(r, i, 1, (char[]){"t"}, 1));
         return r;
@@ -185,7 +185,7 @@ static void make_directory(const char *path)
 
 static int enter_directory(void **state)
 {
-        if (mkdtemp(directory) == NULL || chdir(directory) == -1)
+        if (mkdtemp(directory) == nullptr || chdir(directory) == -1)
                 return -1;
         text_format(d.settings.data, sizeof(d.settings.data), "%s/data", directory);
         text_format(d.settings.memory, sizeof(d.settings.memory), "%s/memory", directory);
@@ -280,7 +280,7 @@ static void test_an_interrupted_move_of_the_wal_is_completed(void **state)
         assert_true(pg_layout_move_aside(&d, true));
         assert_contains("wal.haven-old/00000002.history", "history");
         assert_int_equal(unlink("data/pg_wal"), 0);
-        assert_int_equal(pg_layout_find_regular_location(&d, "pg_wal", NULL, home), 0);
+        assert_int_equal(pg_layout_find_regular_location(&d, "pg_wal", nullptr, home), 0);
         assert_string_equal(home, path);
 }
 

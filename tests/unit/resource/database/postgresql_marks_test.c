@@ -36,7 +36,7 @@ void data_log_event(struct data_context *of, const char *format, ...)
 
 static int enter_directory(void **state)
 {
-        return mkdtemp(d.settings.data) == NULL ? -1 : chdir(d.settings.data);
+        return mkdtemp(d.settings.data) == nullptr ? -1 : chdir(d.settings.data);
 }
 
 static int remove_directory(void **state)

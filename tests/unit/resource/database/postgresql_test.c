@@ -21,7 +21,7 @@ static struct data_context d = {
 /* What these files call of the others, and this test does not. */
 PGconn *pg_begin_connect(const struct pg_connect_option *options)
 {
-        return NULL;
+        return nullptr;
 }
 bool pg_is_connecting(const PGconn *conn)
 {
@@ -34,7 +34,7 @@ bool pg_wait_for_connect(PGconn *conn, uint32_t ms)
 PGresult *pg_query(PGconn *conn, uint32_t ms, const char *sql, int n, const char *const *values,
                    char state[6])
 {
-        return NULL;
+        return nullptr;
 }
 const char *pg_get_string(const PGresult *result, int row, int column)
 {
@@ -46,7 +46,7 @@ uint64_t pg_get_number(const PGresult *result, int row, int column)
 }
 PGconn *pg_connect_to_primary(struct data_context *of, bool replication, char *why, size_t why_size)
 {
-        return NULL;
+        return nullptr;
 }
 void pg_build_primary_conninfo(const struct data_context *of, char *to, size_t size)
 {
@@ -80,7 +80,7 @@ void data_set_warning(struct data_context *of, enum data_warning kind, const cha
 }
 char *const *pg_build_environment(const struct data_context *of, bool for_postmaster)
 {
-        return NULL;
+        return nullptr;
 }
 int data_side_job_start(struct data_context *of, const char *name, char *const argv[],
                         char *const environment[])
@@ -203,7 +203,8 @@ static void on_signal(int number)
 static void test_a_signal_does_not_end_the_wait_for_a_program(void **state)
 {
         char *argv[] = {(char[]){"/bin/sh"}, (char[]){"-c"},
-                        (char[]){"for i in 1 2 3 4 5; do kill -USR1 $PPID; sleep 0.01; done; echo 15"}, NULL};
+                        (char[]){"for i in 1 2 3 4 5; do kill -USR1 $PPID; sleep 0.01; done; echo 15"},
+                        nullptr};
         struct sigaction before;
         char output[16];
 
@@ -213,7 +214,7 @@ static void test_a_signal_does_not_end_the_wait_for_a_program(void **state)
                          0);
         assert_true(pg_run_and_capture(argv, output, sizeof(output), 60000));
         assert_string_equal(output, "15\n");
-        assert_int_equal(sigaction(SIGUSR1, &before, NULL), 0);
+        assert_int_equal(sigaction(SIGUSR1, &before, nullptr), 0);
 }
 
 int main(void)
@@ -227,5 +228,5 @@ int main(void)
                 cmocka_unit_test(test_archive_command),
                 cmocka_unit_test(test_long_lists_are_counted)};
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -40,7 +40,7 @@ static void test_settings(void **state)
         char text[DATA_MESSAGE_SIZE_MAX];
         size_t n = data_settings_encode(&s, text, sizeof(text));
 
-        assert_int_equal(data_message_decode(NULL, text, n, &read), DATA_MESSAGE_SETTINGS);
+        assert_int_equal(data_message_decode(nullptr, text, n, &read), DATA_MESSAGE_SETTINGS);
         assert_string_equal(read.settings.secret, s.secret);
         assert_string_equal(read.settings.node[read.settings.self].name, "beta");
         assert_int_equal(read.settings.node[data_node_find(&read.settings, "beta")].port, 5433);
@@ -69,7 +69,7 @@ static void test_want(void **state)
         struct data_decoded_message read;
         char text[DATA_MESSAGE_SIZE_MAX];
 
-        data_message_decode(NULL, text, data_settings_encode(&s, text, sizeof(text)), &read);
+        data_message_decode(nullptr, text, data_settings_encode(&s, text, sizeof(text)), &read);
         theirs = read.settings;
         assert_int_equal(data_message_decode(&theirs, text,
                                              data_desired_state_encode(&s, &want, text, sizeof(text)), &read),
@@ -146,7 +146,7 @@ static void test_bad_messages(void **state)
                 assert_int_equal(read_text(&s, bad[i], &read), DATA_MESSAGE_INVALID);
                 assert_true(read.error[0] != '\0');
         }
-        assert_int_equal(read_text(NULL, "{\"want\": \"down\"}", &read), DATA_MESSAGE_INVALID);
+        assert_int_equal(read_text(nullptr, "{\"want\": \"down\"}", &read), DATA_MESSAGE_INVALID);
         assert_int_equal(read_text(&s, "{\"want\": \"down\", \"later\": [1]}", &read),
                          DATA_MESSAGE_DESIRED_STATE);
         /* What people read is made safe; a node that is no more is passed over. */
@@ -165,5 +165,5 @@ int main(void)
         const struct CMUnitTest tests[] = {cmocka_unit_test(test_settings), cmocka_unit_test(test_want),
                                            cmocka_unit_test(test_is), cmocka_unit_test(test_bad_messages)};
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

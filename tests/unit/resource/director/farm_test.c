@@ -55,7 +55,7 @@ static int begin(void **state)
 static int end(void **state)
 {
         farm_free(farm);
-        farm = NULL;
+        farm = nullptr;
         return 0;
 }
 
@@ -308,7 +308,7 @@ static void test_a_server_of_many_services_is_drained_in_each_of_them(void **sta
                         assert_int_equal(next, n * 14);
         }
         farm_free(farm);
-        farm = NULL;
+        farm = nullptr;
 }
 
 static void test_one_check_of_several_is_enough_to_be_down(void **state)
@@ -488,5 +488,5 @@ int main(void)
                 TEST(test_check_result_sets_the_weight_without_failure),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -169,5 +169,5 @@ int main(void)
         if (!mkdtemp(directory))
                 return 1;
         snprintf(path, sizeof(path), "%s/kept", directory);
-        return cmocka_run_group_tests(tests, NULL, end);
+        return cmocka_run_group_tests(tests, nullptr, end);
 }

@@ -36,8 +36,8 @@ static void make_so(const struct lb_table *wanted)
         struct lb_change_list c = {0};
 
         assert_int_equal(ipvs_read_table(&kernel, &actual), 0);
-        assert_int_equal(lb_table_diff(wanted, &actual, NULL, true, &c), 0);
-        assert_int_equal(ipvs_apply_changes(&kernel, c.change, c.count, on_refused, NULL), 0);
+        assert_int_equal(lb_table_diff(wanted, &actual, nullptr, true, &c), 0);
+        assert_int_equal(ipvs_apply_changes(&kernel, c.change, c.count, on_refused, nullptr), 0);
         lb_change_list_free(&c);
         lb_table_free(&actual);
 }
@@ -49,7 +49,7 @@ static void assert_is(const struct lb_table *wanted)
         char text[CHANGE_TEXT_SIZE];
 
         assert_int_equal(ipvs_read_table(&kernel, &actual), 0);
-        assert_int_equal(lb_table_diff(wanted, &actual, NULL, true, &c), 0);
+        assert_int_equal(lb_table_diff(wanted, &actual, nullptr, true, &c), 0);
         if (c.count)
                 fail_msg("not as wanted, still to do: %s", lb_change_format(&c.change[0], text));
         lb_change_list_free(&c);
@@ -112,7 +112,7 @@ static void assert_server_saved(const char *saved, const struct virtual_service 
         else if (r->forward == FORWARD_TUNNEL)
                 snprintf(tunnel, sizeof(tunnel), " --tun-type gre %s", checksum[r->checksum]);
         snprintf(line, sizeof(line), "-a %s -r %s -%c -w %u%s", service_words(s, words),
-                 lb_endpoint_format(&r->ip, r->port, endpoint), "mgi"[r->forward], r -> weight, tunnel);
+                 lb_endpoint_format(&r->ip, r->port, endpoint), "mgi"[r->forward], r->weight, tunnel);
         assert_line(saved, line);
 }
 
@@ -149,7 +149,7 @@ static void test_table_reads_back_and_matches_ipvsadm(void **state)
                 random_table(&seed, 12, 6, &wanted);
                 make_so(&wanted);
                 assert_is(&wanted);
-                char *saved = round % 4 == 0 ? ipvsadm_saves() : NULL;
+                char *saved = round % 4 == 0 ? ipvsadm_saves() : nullptr;
                 for (size_t i = 0; saved && i < wanted.count; i++) {
                         const struct virtual_service *s = &wanted.service[i];
                         lines += 1 + s->count;
@@ -173,11 +173,11 @@ static void test_foreign_services_are_preserved(void **state)
         random_table(&seed, 3, 3, &wanted);
         make_so(&wanted);
         assert_int_equal(ipvs_read_table(&kernel, &actual), 0);
-        assert_int_equal(lb_table_diff(&empty, &actual, NULL, false, &c), 0);
+        assert_int_equal(lb_table_diff(&empty, &actual, nullptr, false, &c), 0);
         assert_int_equal(c.count, 0);
         assert_int_equal(c.foreign, wanted.count);
         assert_int_equal(lb_table_diff(&empty, &actual, &wanted, false, &c), 0);
-        assert_int_equal(ipvs_apply_changes(&kernel, c.change, c.count, on_refused, NULL), 0);
+        assert_int_equal(ipvs_apply_changes(&kernel, c.change, c.count, on_refused, nullptr), 0);
         assert_is(&empty);
         lb_change_list_free(&c);
         lb_table_free(&actual);
@@ -210,9 +210,9 @@ static void test_refused_change_does_not_block_the_others(void **state)
         good.key.mark = 2;
         strcpy(good.scheduler, "rr");
         assert_int_equal(lb_service_add_server(&good, &r), 0);
-        struct lb_change changes[] = {{CHANGE_SERVICE_ADD, &odd, NULL},
+        struct lb_change changes[] = {{CHANGE_SERVICE_ADD, &odd, nullptr},
                                       {CHANGE_SERVER_ADD, &odd, good.server},
-                                      {CHANGE_SERVICE_ADD, &good, NULL},
+                                      {CHANGE_SERVICE_ADD, &good, nullptr},
                                       {CHANGE_SERVER_ADD, &good, good.server},
                                       {CHANGE_SERVER_ADD, &good, good.server}};
         make_so(&empty);
@@ -298,10 +298,10 @@ static void test_a_thousand_services_of_ten_servers(void **state)
         assert_int_equal(ipvs_read_table(&kernel, &actual), 0);
         double read = cpu_ms();
         large.service[500].server[3].weight = 0;
-        assert_int_equal(lb_table_diff(&large, &actual, NULL, true, &c), 0);
+        assert_int_equal(lb_table_diff(&large, &actual, nullptr, true, &c), 0);
         double compared = cpu_ms();
         assert_int_equal(c.count, 1);
-        assert_int_equal(ipvs_apply_changes(&kernel, c.change, c.count, on_refused, NULL), 0);
+        assert_int_equal(ipvs_apply_changes(&kernel, c.change, c.count, on_refused, nullptr), 0);
         double changed = cpu_ms();
         assert_is(&large);
         print_message(

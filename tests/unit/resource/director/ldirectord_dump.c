@@ -110,7 +110,7 @@ static void print_file(const char *path)
         char *text;
 
         lookup.resolve_host = host;
-        lookup.warn = NULL;
+        lookup.warn = nullptr;
         printf("== %s\n", path);
         int error = plan_read_file(path, &text, &digest, &mistake);
         if (!error)

@@ -108,7 +108,7 @@ static bool matches(const char *pattern, const char *text)
                 return found;
         }
         assert_int_equal(regcomp(&regex, pattern, REG_EXTENDED | REG_NEWLINE), 0);
-        bool found = regexec(&regex, text, 0, NULL, 0) == 0;
+        bool found = regexec(&regex, text, 0, nullptr, 0) == 0;
         regfree(&regex);
         return found;
 }
@@ -252,10 +252,8 @@ static bool same_lines(const json_t *a, const json_t *b)
         size_t i, j, found = 0;
         const json_t *x, *y;
 
-        json_array_foreach(a, i, x)
-        {
-                json_array_foreach(b, j, y)
-                {
+        json_array_foreach (a, i, x) {
+                json_array_foreach (b, j, y) {
                         found += json_equal(x, y);
                 }
         }
@@ -288,7 +286,7 @@ static bool compare(const char *name, const json_t *recorded)
         struct director_plan plan = {0};
         char *text = text_of(name);
         int error = ldirectord_parse(text, &lookup, &file, &mistake);
-        json_t *wanted = json_incref(json_object_get(recorded, "table")), *made = NULL;
+        json_t *wanted = json_incref(json_object_get(recorded, "table")), *made = nullptr;
 
         free(text);
         if (!error)
@@ -296,7 +294,7 @@ static bool compare(const char *name, const json_t *recorded)
         ldirectord_free(&file);
         if (differs) {
                 json_decref(wanted);
-                wanted = differences[known].refused ? NULL : json_array();
+                wanted = differences[known].refused ? nullptr : json_array();
                 for (size_t i = 0; wanted && i < 8 && differences[known].lines[i]; i++)
                         json_array_append_new(wanted, json_string(differences[known].lines[i]));
         }
@@ -327,8 +325,7 @@ static void test_files_match_the_recorded_ldirectord_results(void **state)
 
         assert_non_null(recorded);
         assert_true(json_object_size(recorded) >= 40);
-        json_object_foreach(recorded, name, one)
-        {
+        json_object_foreach (recorded, name, one) {
                 bad += !compare(name, one);
         }
         json_decref(recorded);
@@ -341,5 +338,5 @@ int main(void)
                 cmocka_unit_test(test_files_match_the_recorded_ldirectord_results),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -338,7 +338,7 @@ static void test_misleading_numbers_cause_a_warning(void **state)
                  "persistent: '10m' is read as 10; the other characters of the value are ignored"},
                 {V R "    scheduler=Wlc\n",
                  "scheduler: 'Wlc' is read as lc; the other characters of the value are ignored"},
-                {"checkinterval=5s\nchecktimeout=\"3\"\nnegotiatetimeout=4 # c\n", NULL},
+                {"checkinterval=5s\nchecktimeout=\"3\"\nnegotiatetimeout=4 # c\n", nullptr},
         };
         struct ldirectord_error mistake;
 
@@ -347,7 +347,7 @@ static void test_misleading_numbers_cause_a_warning(void **state)
                 const struct ldirectord_callbacks told = {.warn = hear, .user = &heard};
                 ldirectord_free(&file);
                 assert_int_equal(ldirectord_parse(rows[i].text, &told, &file, &mistake), 0);
-                assert_int_equal(heard.count, rows[i].said != NULL);
+                assert_int_equal(heard.count, rows[i].said != nullptr);
                 assert_string_equal(heard.last, rows[i].said ? rows[i].said : "");
         }
 }
@@ -442,5 +442,5 @@ int main(void)
                 TEST(test_comments_do_not_end_a_section),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -190,5 +190,5 @@ int main(void)
         if (system("ip link set lo up") != 0 || !mkdtemp(directory))
                 return 1;
         snprintf(keep, sizeof(keep), "%s/realserver", directory);
-        return cmocka_run_group_tests(tests, NULL, end);
+        return cmocka_run_group_tests(tests, nullptr, end);
 }

@@ -125,7 +125,7 @@ static void test_unsupported_settings_are_reported(void **state)
 static char *text_of(const struct lb_table *wanted, const struct lb_table *actual)
 {
         static const struct nft_ruleset_options style = {.table = TABLE, .masquerade = true};
-        char *text = NULL;
+        char *text = nullptr;
         size_t n;
         FILE *to = open_memstream(&text, &n);
 
@@ -141,11 +141,11 @@ static char *text_of(const struct lb_table *wanted, const struct lb_table *actua
 /* As nft(8) takes them: without the lines that are haven-nft's. */
 static void make(const struct lb_table *wanted, const struct lb_table *actual)
 {
-        char *text = text_of(wanted, actual), *save = NULL;
+        char *text = text_of(wanted, actual), *save = nullptr;
         FILE *to = popen("nft -f -", "w");
 
         assert_non_null(to);
-        for (char *line = strtok_r(text, "\n", &save); line; line = strtok_r(NULL, "\n", &save))
+        for (char *line = strtok_r(text, "\n", &save); line; line = strtok_r(nullptr, "\n", &save))
                 if (strncmp(line, "forget ", 7) != 0 && strncmp(line, "keep ", 5) != 0)
                         fprintf(to, "%s\n", line);
         assert_int_equal(pclose(to), 0);
@@ -200,7 +200,7 @@ static void random_table(struct lb_table *t)
 
 static char *wire_of(const struct lb_table *t)
 {
-        char *text = NULL;
+        char *text = nullptr;
         size_t n;
         FILE *to = open_memstream(&text, &n);
 
@@ -231,7 +231,8 @@ static void test_table_round_trips_through_the_protocol(void **state)
                 random_table(&t);
                 char *text = wire_of(&t);
                 assert_int_equal(from_wire(text, &again), 0);
-                char *back = wire_of(&again), *commands = text_of(&t, NULL), *same = text_of(&again, NULL);
+                char *back = wire_of(&again), *commands = text_of(&t, nullptr),
+                     *same = text_of(&again, nullptr);
                 assert_string_equal(text, back);
                 assert_string_equal(commands, same);
                 free(text);
@@ -262,7 +263,7 @@ static void test_incremental_change_equals_full_load(void **state)
                 skip();
         srand(1);
         random_table(&from);
-        make(&from, NULL);
+        make(&from, nullptr);
         for (int i = 0; i < 12; i++) {
                 random_table(&to);
                 char *text = text_of(&to, &from);
@@ -270,7 +271,7 @@ static void test_incremental_change_equals_full_load(void **state)
                         make(&to, &from);
                 char *changed = listed();
                 uint64_t digest = digest_now();
-                make(&to, NULL);
+                make(&to, nullptr);
                 char *whole = listed();
                 assert_true(digest == digest_now());
                 if (strcmp(changed, whole) != 0)
@@ -307,14 +308,14 @@ static void test_digest_changes_only_with_the_table(void **state)
         struct virtual_service *in = lb_table_add_service(&t, &s);
         assert_int_equal(lb_service_add_server(in, &one), 0);
         assert_int_equal(lb_service_add_server(in, &two), 0);
-        make(&t, NULL);
+        make(&t, nullptr);
         digest = digest_now();
         for (size_t i = 0; i < sizeof(touches) / sizeof(touches[0]); i++) {
                 snprintf(command, sizeof(command), "nft '%s'", touches[i]);
                 assert_int_equal(system(command), 0);
                 if (digest_now() == digest)
                         fail_msg("the digest is the same after: %s", touches[i]);
-                make(&t, NULL);
+                make(&t, nullptr);
                 assert_true(digest_now() == digest);
         }
         /* who is remembered, and what another table has, is not of it */
@@ -410,5 +411,5 @@ int main(void)
 
         has_kernel = geteuid() == 0 && unshare(CLONE_NEWNET) == 0 &&
                      system("nft list tables >/dev/null 2>&1") == 0;
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

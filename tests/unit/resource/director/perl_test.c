@@ -114,5 +114,5 @@ int main(void)
                 cmocka_unit_test(test_long_input_matches_and_backtracking_is_bounded),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -44,7 +44,7 @@ static int plan_of(const char *inside, const char *old, struct director_plan *pl
                  "cluster c { key = /k }\nnode a { address = 10.9.0.1 }\nnode b { address = 10.9.0.2 }\n"
                  "group lb { nodes = {a, b}\n director d {\n%s    ldirectord = {%s}\n } }\n",
                  inside, path);
-        struct config *c = config_parse(text, "test", on_mistake, NULL);
+        struct config *c = config_parse(text, "test", on_mistake, nullptr);
         assert_non_null(c);
         int error = plan_from_config(c->group[0].resource[0].director, plan, why);
         config_free(c);
@@ -59,7 +59,7 @@ static const struct plan_service *find(const struct director_plan *p, const char
                 if (strcmp(lb_service_key_format(&p->service[i].service.key, text), key) == 0)
                         return &p->service[i];
         fail_msg("no service %s", key);
-        return NULL;
+        return nullptr;
 }
 
 static void test_pools_are_shared_and_checked_once(void **state)
@@ -143,11 +143,11 @@ static void test_errors_name_their_file_and_line(void **state)
 static void test_ldirectord_services_are_checked_against_nft(void **state)
 {
         static const char *const cases[][2] = {
-                {"real=10.1.0.1:80 masq\n", NULL},
+                {"real=10.1.0.1:80 masq\n", nullptr},
                 {"real=10.1.0.1:80 gate\n", "forward = direct"},
-                {"real=10.1.0.1:80 gate\n    checktype=off\n", NULL},
+                {"real=10.1.0.1:80 gate\n    checktype=off\n", nullptr},
                 {"real=10.1.0.1:80 masq\n    fallback=127.0.0.1:80\n", "forward = direct"},
-                {"real=10.1.0.1->10.1.1.252:80 masq\n    scheduler=sh\n", NULL},
+                {"real=10.1.0.1->10.1.1.252:80 masq\n    scheduler=sh\n", nullptr},
                 {"real=10.1.0.1->10.1.1.253:80 masq\n    scheduler=sh\n", "more than 508 real servers"},
         };
         char why[PLAN_ERROR_SIZE], text[200], wanted[200];
@@ -187,7 +187,7 @@ static int plan_of_both(const char *old, const char *other_text, char why[static
         FILE *to = fopen(path, "w");
         fputs(old, to);
         fclose(to);
-        char *paths[] = {path, other, NULL};
+        char *paths[] = {path, other, nullptr};
         const struct config_director d = {.ldirectord = paths};
         int error = plan_from_config(&d, &p, why);
         assert_int_equal(p.file_count, 2);

@@ -27,7 +27,7 @@ static bool own(const void *user, const struct ip *ip)
         char address[IP_TEXT_SIZE], word[IP_TEXT_SIZE + 2];
 
         snprintf(word, sizeof(word), " %s ", ip_format(ip, address));
-        return strstr(user, word) != NULL;
+        return strstr(user, word) != nullptr;
 }
 
 /* One service, three servers 10.0.0.1 to 3 of weight 4, 0 and 2, all drained. */
@@ -148,5 +148,5 @@ int main(void)
                 cmocka_unit_test(test_other_servers_stay_with_weight_0_if_the_scheduler_skips_them),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

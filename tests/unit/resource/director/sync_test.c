@@ -60,7 +60,7 @@ static void test_replay_equals_the_recorded_one(void **state)
                 &s.table,
                 (struct virtual_service){.key = {.protocol = IPPROTO_TCP, .port = 80}, .persistence_s = 300},
                 "10.0.0.111", "192.168.0.11", FORWARD_MASQ);
-        add_service(&s.table, (struct virtual_service){.key.mark = 21, .persistence_s = 900}, NULL,
+        add_service(&s.table, (struct virtual_service){.key.mark = 21, .persistence_s = 900}, nullptr,
                     "192.168.0.13", FORWARD_DIRECT);
         add_service(&s.table, (struct virtual_service){.key = {.protocol = IPPROTO_UDP, .port = 53}},
                     "fd00::111", "fd00::11", FORWARD_TUNNEL);
@@ -114,7 +114,7 @@ static bool counts_as_replay(uint64_t peer_token)
 
         d = (struct director){.setup = {.is_peer_token = is_peer_token, .user = &peer_token}};
         handle_datagram(&s, sample, read_sample(SAMPLES "/sync-replay-token.hex", sample));
-        d.setup.user = NULL;
+        d.setup.user = nullptr;
         return d.ipvs.has_connections;
 }
 
@@ -130,5 +130,5 @@ int main(void)
                                            cmocka_unit_test(test_replay_counts_only_with_the_token_of_a_peer),
                                            cmocka_unit_test(test_standby_waits_for_a_replay_without_gaps)};
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

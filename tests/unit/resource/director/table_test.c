@@ -42,7 +42,7 @@ static struct virtual_service *there(struct lb_table *t, const struct lb_service
         for (size_t i = 0; i < t->count; i++)
                 if (lb_service_key_compare(&t->service[i].key, key) == 0)
                         return &t->service[i];
-        return NULL;
+        return nullptr;
 }
 
 static struct real_server *server_there(struct virtual_service *s, const struct real_server *r)
@@ -50,7 +50,7 @@ static struct real_server *server_there(struct virtual_service *s, const struct 
         for (size_t i = 0; i < s->count; i++)
                 if (ip_equal(&s->server[i].ip, &r->ip) && s->server[i].port == r->port)
                         return &s->server[i];
-        return NULL;
+        return nullptr;
 }
 
 static void make_service(struct lb_table *t, const struct lb_change *c)
@@ -250,7 +250,7 @@ static void test_direct_routing_keeps_the_port_of_the_service(void **state)
 static void test_duplicates_are_detected(void **state)
 {
         struct lb_table t = {0};
-        const struct virtual_service *twin = NULL;
+        const struct virtual_service *twin = nullptr;
         struct virtual_service s = web("10.0.0.111", 80), udp = s;
         struct real_server r = real("10.0.0.1", 80, 1);
 
@@ -278,8 +278,8 @@ static void test_keys_are_formatted_as_text(void **state)
         } rows[] = {
                 {{.family = AF_INET, .protocol = IPPROTO_TCP, .port = 80}, "10.0.0.111", "tcp 10.0.0.111:80"},
                 {{.family = AF_INET6, .protocol = IPPROTO_SCTP, .port = 53}, "fd00::1", "sctp [fd00::1]:53"},
-                {{.family = AF_INET, .mark = 7}, NULL, "mark 7"},
-                {{.family = AF_INET6, .mark = 7}, NULL, "mark6 7"},
+                {{.family = AF_INET, .mark = 7}, nullptr, "mark 7"},
+                {{.family = AF_INET6, .mark = 7}, nullptr, "mark6 7"},
         };
         char text[SERVICE_KEY_TEXT_SIZE];
 
@@ -304,5 +304,5 @@ int main(void)
                 cmocka_unit_test(test_keys_are_formatted_as_text),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

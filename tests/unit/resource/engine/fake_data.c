@@ -118,7 +118,7 @@ static bool hear(int flags)
                 exit(EXIT_SUCCESS);
         if (n < 0)
                 return false;
-        switch (data_message_decode(settings.data[0] ? &settings : NULL, text, (size_t)n, &heard)) {
+        switch (data_message_decode(settings.data[0] ? &settings : nullptr, text, (size_t)n, &heard)) {
         case DATA_MESSAGE_SETTINGS: settings = heard.settings; break;
         case DATA_MESSAGE_DESIRED_STATE: want = heard.desired; break;
         default: note(heard.error);

@@ -39,14 +39,14 @@ static struct note *find(const char *name)
 
 static int put(void *user, const char *name, const char *text)
 {
-        find(name)->exists = text != NULL;
+        find(name)->exists = text != nullptr;
         text_copy(find(name)->text, CRM_TEXT_SIZE, text ? text : "");
         return 0;
 }
 
 static const char *get(void *user, const char *name)
 {
-        return find(name)->exists ? find(name)->text : NULL;
+        return find(name)->exists ? find(name)->text : nullptr;
 }
 
 static bool is_propagating(void *user, const char *name, int *ret_node)
@@ -66,7 +66,7 @@ static bool is_offline(void *user, int node)
 
 static void erase(const char *name)
 {
-        put(NULL, name, NULL);
+        put(nullptr, name, nullptr);
 }
 
 static void assert_as_recorded(const char *name)
@@ -85,7 +85,7 @@ static void load_sample(const char *path)
                 if (line[0] == '#')
                         continue;
                 const char *name = strsep(&line, "=");
-                put(NULL, name, line);
+                put(nullptr, name, line);
                 text_copy(find(name)->recorded, CRM_TEXT_SIZE, line);
         }
 }
@@ -116,7 +116,7 @@ static void begin(int self, enum instance_role role)
                                                       .is_offline = is_offline,
                                                       .notes = &store},
                                             .lease_end = INSTANT_NEVER};
-        assert_int_equal(resource_new(&context, "g", &s.resource[0], NULL, NULL, &r), 0);
+        assert_int_equal(resource_new(&context, "g", &s.resource[0], nullptr, nullptr, &r), 0);
         p = (struct promotable_resource *)r;
         p->role = role;
         p->held = p->planned = true;
@@ -186,10 +186,10 @@ static void test_wait_for_the_last_primary_is_published_and_accepted(void **stat
 
         text_copy(p->r.config.name, sizeof(p->r.config.name), "cache");
         assert_true(last_primary_is_loss_accepted(p));
-        put(NULL, "primary/cache", "alpha");
-        put(NULL, "waiting/cache/beta", "waiting");
-        assert_false(last_primary_accept_loss(context.setup.notes, NULL, "cache", "alpha"));
-        assert_true(last_primary_accept_loss(context.setup.notes, NULL, "cache", "beta"));
+        put(nullptr, "primary/cache", "alpha");
+        put(nullptr, "waiting/cache/beta", "waiting");
+        assert_false(last_primary_accept_loss(context.setup.notes, nullptr, "cache", "alpha"));
+        assert_true(last_primary_accept_loss(context.setup.notes, nullptr, "cache", "beta"));
         assert_as_recorded("primary/cache");
         assert_as_recorded("waiting/cache/beta");
 }
@@ -217,7 +217,7 @@ static void test_source_publishes_its_standing_and_positions(void **state)
         assert_as_recorded("final/db");
         ocf_replication_step(p);
         assert_int_equal(p->replication.handover, HANDOVER_WAITING);
-        put(NULL, "attribute/beta/haven-reached-db", find("attribute/beta/haven-reached-db")->recorded);
+        put(nullptr, "attribute/beta/haven-reached-db", find("attribute/beta/haven-reached-db")->recorded);
         ocf_replication_step(p);
         assert_int_equal(p->replication.handover, HANDOVER_NONE);
 }
@@ -240,14 +240,14 @@ static void test_target_reads_the_positions_and_confirms_them(void **state)
         ocf_replication_step(p);
         assert_int_equal(p->replication.target, TARGET_CATCHING_UP);
         text_format(text, sizeof(text), "3 %llx", (unsigned long long)p->replication.requested_at.us);
-        assert_string_equal(get(NULL, "attribute/beta/haven-switchover-db"), text);
+        assert_string_equal(get(nullptr, "attribute/beta/haven-switchover-db"), text);
         text_format(find("position/db/beta")->text, CRM_TEXT_SIZE, "%s%s", text + 2,
                     strchr(find("position/db/beta")->recorded, ' '));
         ocf_replication_step(p);
         assert_int_equal(p->replication.target, TARGET_ACCEPTED);
 
         assert_false(ocf_replication_has_final_position(p));
-        assert_null(get(NULL, "attribute/beta/haven-reached-db"));
+        assert_null(get(nullptr, "attribute/beta/haven-reached-db"));
         answer_query("50331809");
         ocf_replication_step(p);
         ocf_replication_step(p);
@@ -306,7 +306,7 @@ static void test_notes_of_a_mirror_are_read_and_written(void **state)
         assert_as_recorded("mirror-database web /srv/www");
         m.status.database = (struct mirror_database_status){.is_known = true};
         mirror_publish_database(&m);
-        assert_int_equal(mirror_find_database(&m, NULL), -1);
+        assert_int_equal(mirror_find_database(&m, nullptr), -1);
 }
 
 static void test_note_of_a_volume_is_read(void **state)
@@ -354,5 +354,5 @@ int main(void)
                 cmocka_unit_test(test_record_of_a_compose_project_is_read),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -48,7 +48,7 @@ static const char *cgroup2_mount(void)
                 if (access(file, W_OK) == 0)
                         return places[i];
         }
-        return NULL;
+        return nullptr;
 }
 
 static struct stage *left;
@@ -129,7 +129,7 @@ void stage_open(struct stage *s)
                                      .on_report = on_report,
                                      .should_hold = should_hold,
                                      .notes = s->notes,
-                                     .is_offline = s->notes ? is_silent : NULL,
+                                     .is_offline = s->notes ? is_silent : nullptr,
                                      .user = s};
 
         assert_int_equal(engine_new(&setup, &s->engine), 0);
@@ -138,7 +138,7 @@ void stage_open(struct stage *s)
 void stage_close(struct stage *s)
 {
         engine_free(s->engine);
-        s->engine = NULL;
+        s->engine = nullptr;
         uv_run(&s->loop, UV_RUN_DEFAULT);
 }
 
@@ -159,7 +159,7 @@ void stage_done(struct stage *s)
 {
         char command[256], data[sizeof(s->cgroup) + sizeof(".data")];
 
-        left = NULL;
+        left = nullptr;
         if (s->engine)
                 stage_close(s);
         close(s->life[0]);
@@ -170,7 +170,7 @@ void stage_done(struct stage *s)
                 remove_cgroup(s->cgroup);
                 remove_cgroup(data);
         }
-        while (waitpid(-1, NULL, WNOHANG) > 0)
+        while (waitpid(-1, nullptr, WNOHANG) > 0)
                 ;
         /* what an agent has started may write there until it has died */
         snprintf(command, sizeof(command),

@@ -205,7 +205,7 @@ static void leaving_node_stops_the_server_cleanly(void **state)
         begin(&s);
         stage_until(&s, follows);
         left = false;
-        engine_begin_shutdown(s.engine, on_left, NULL);
+        engine_begin_shutdown(s.engine, on_left, nullptr);
         assert_false(left);
         stage_until(&s, has_left);
         stage_done(&s);
@@ -217,7 +217,7 @@ static void node_outside_the_group_runs_no_server(void **state)
 
         open_stage(&s);
         stage_open(&s);
-        engine_set_replication(s.engine, 0, NULL, false);
+        engine_set_replication(s.engine, 0, nullptr, false);
         engine_stop_group(s.engine, 0);
         stage_await(&s, ENGINE_STOPPED);
         assert_false(engine_get_replica_view(s.engine, 0)->has_report);
@@ -363,5 +363,5 @@ int main(void)
                 cmocka_unit_test_teardown(group_without_running_storage_is_not_held, stage_clear),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

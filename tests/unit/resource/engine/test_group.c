@@ -194,7 +194,7 @@ static void a_hanging_start_is_given_up_in_time(void **state)
 
 static bool b_is_starting(struct stage *s)
 {
-        return strstr(stage_log(s), "b start") != NULL;
+        return strstr(stage_log(s), "b start") != nullptr;
 }
 
 static void a_stop_cuts_a_start_short(void **state)
@@ -481,7 +481,7 @@ static void a_reload_while_another_is_carried_out_comes_after_it(void **state)
 static void on_next_turn(uv_prepare_t *turn)
 {
         fake_rests = false;
-        uv_close((uv_handle_t *)turn, NULL);
+        uv_close((uv_handle_t *)turn, nullptr);
 }
 
 /* Each puts itself off, and that takes longer than they wait. */
@@ -524,7 +524,7 @@ static void a_reload_leaves_a_file_system_mounted_whose_key_has_moved(void **sta
         r->ops = &resource_ops_filesystem;
         r->config = changed;
         r->config.filesystem.key[0] = '\0';
-        r->config.filesystem.key_command = resource_strv_copy((char *[]){"/usr/bin/ask", NULL});
+        r->config.filesystem.key_command = resource_strv_copy((char *[]){"/usr/bin/ask", nullptr});
         assert_true(resource_matches_config(r, &changed));
         assert_int_equal(r->ops->reconfigure(r, &changed), 0);
         assert_string_equal(r->config.filesystem.key, "/etc/haven/new.key");
@@ -587,5 +587,5 @@ int main(void)
                 cmocka_unit_test_teardown(a_reload_changes_how_often_a_group_is_restarted, stage_clear),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

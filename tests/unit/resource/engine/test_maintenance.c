@@ -13,7 +13,7 @@ static char note[2][160]; /* of alpha and beta; "": none */
 static char *note_named(const char *name)
 {
         assert_true(strcmp(name, "running/g/alpha") == 0 || strcmp(name, "running/g/beta") == 0);
-        return note[strstr(name, "beta") != NULL];
+        return note[strstr(name, "beta") != nullptr];
 }
 
 static int put(void *user, const char *name, const char *text)
@@ -24,7 +24,7 @@ static int put(void *user, const char *name, const char *text)
 
 static const char *get(void *user, const char *name)
 {
-        return note_named(name)[0] ? note_named(name) : NULL;
+        return note_named(name)[0] ? note_named(name) : nullptr;
 }
 
 static uint32_t incarnation(void *user, int node)
@@ -70,7 +70,7 @@ static bool is_confirmed(struct stage *stage)
 
 static bool is_waiting(struct stage *stage)
 {
-        return strstr(engine_get_resource_view(stage->engine, 0, 0).text, "waiting until") != NULL;
+        return strstr(engine_get_resource_view(stage->engine, 0, 0).text, "waiting until") != nullptr;
 }
 
 static void the_standby_stops_what_was_started_there_and_then_confirms(void **state)
@@ -263,5 +263,5 @@ int main(void)
                 TEST(the_next_core_starts_nothing_during_maintenance),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -100,8 +100,8 @@ static void every_driver_matches_its_descriptor(void **state)
 
                 assert_string_equal(type->name, resource_drivers[k]->name);
                 assert_non_null(type->same_instance);
-                assert_int_equal(type->freeze == FREEZE_BY_CGROUP, resource_drivers[k]->freeze != NULL);
-                assert_int_equal(type->is_replicated, resource_drivers[k]->set_replication != NULL);
+                assert_int_equal(type->freeze == FREEZE_BY_CGROUP, resource_drivers[k]->freeze != nullptr);
+                assert_int_equal(type->is_replicated, resource_drivers[k]->set_replication != nullptr);
         }
 }
 
@@ -115,5 +115,5 @@ int main(void)
                 cmocka_unit_test(every_driver_matches_its_descriptor),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -322,7 +322,7 @@ static void process_inherits_no_settings_of_the_core(void **state)
                 "grep SigIgn /proc/self/status; cat /proc/self/oom_score_adj /proc/self/timerslack_ns; } > report.new 2>&1; "
                 "mv report.new report; exec sleep 1000");
         strcpy(r->process.user, "nobody");
-        r->process.environment = (char *[]){"WORD=own", NULL};
+        r->process.environment = (char *[]){"WORD=own", nullptr};
         assert_int_equal(system("true"), 0);
         char command[128];
         snprintf(command, sizeof(command), "chmod 777 %s", s.directory);
@@ -464,7 +464,7 @@ static void missing_executable_is_checked_again_at_start(void **state)
         stage_open(&s);
         engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, true);
         stage_until(&s, has_reported);
-        comes_late = NULL;
+        comes_late = nullptr;
         assert_int_equal(stage_reported(&s, ENGINE_START_FAILED), 0);
         stage_done(&s);
 }
@@ -489,5 +489,5 @@ int main(void)
                 cmocka_unit_test_teardown(process_inherits_no_settings_of_the_core, stage_clear),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -30,7 +30,7 @@ static void begin(void)
 /* A letter is a script, a capital letter the same script with another command, a digit an address. */
 static void describe(struct generation *gen, const char *g, const char *h)
 {
-        static char *after[] = {"g", NULL};
+        static char *after[] = {"g", nullptr};
         const char *names[] = {g, h, third};
 
         gen->config = s.config;
@@ -39,7 +39,7 @@ static void describe(struct generation *gen, const char *g, const char *h)
         for (size_t k = 0; k < gen->config.group_count; k++) {
                 gen->group[k] = s.group;
                 gen->group[k].name[0] = (char)('g' + k);
-                gen->group[k].after = k ? after : NULL;
+                gen->group[k].after = k ? after : nullptr;
                 gen->group[k].resource = gen->resource[k];
                 gen->group[k].resource_count = strlen(names[k]);
                 for (size_t i = 0; names[k][i]; i++) {
@@ -95,8 +95,8 @@ static void successors_of_a_change_stop_first_and_start_last(void **state)
         };
 
         for (size_t i = 0; i < ARRAY_SIZE(row); i++) {
-                start(row[i].before, NULL);
-                reload(row[i].after, NULL);
+                start(row[i].before, nullptr);
+                reload(row[i].after, nullptr);
                 stage_await(&s, ENGINE_RESTARTED);
                 assert_string_equal(stage_log(&s), row[i].log);
                 assert_null(strstr(fake_log, "release"));
@@ -106,10 +106,10 @@ static void successors_of_a_change_stop_first_and_start_last(void **state)
 
 static void a_resource_stays_up_if_a_later_one_cannot_be_stopped(void **state)
 {
-        start("ab", NULL);
+        start("ab", nullptr);
         stage_flag(&s, "b.hang-stop");
         s.resource[1].stop_timeout = span_ms(200);
-        reload("Ab", NULL);
+        reload("Ab", nullptr);
         stage_await(&s, ENGINE_STOP_FAILED);
         assert_null(strstr(stage_log(&s), "a st"));
         stage_done(&s);
@@ -167,7 +167,7 @@ static void postpone_a_reload(void)
         stage_flag(&s, "c.hang-stop");
         s.resource[2].stop_timeout = span_s(2);
         reload("A", "c");
-        third = NULL;
+        third = nullptr;
         assert_non_null(strstr(stage_await(&s, ENGINE_RESOURCE_FAILED), "postponed until group h"));
         stage_await(&s, ENGINE_RESTARTED);
         assert_true(stage_flagged(&s, "d.run"));
@@ -224,5 +224,5 @@ int main(void)
                 TEST(adoption_does_not_start_a_resource_below_a_running_one),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -87,7 +87,7 @@ static void heartbeat_arguments_come_before_the_action(void **state)
         r->script.argv = realloc(r->script.argv, 4 * sizeof(char *));
         r->script.argv[1] = strdup("10.0.0.3/24");
         r->script.argv[2] = strdup("www");
-        r->script.argv[3] = NULL;
+        r->script.argv[3] = nullptr;
         snprintf(path, sizeof(path), "%s/a", s.directory);
         assert_int_equal(file_replace(path, text, sizeof(text) - 1, 0755), 0);
         stage_open(&s);
@@ -179,8 +179,8 @@ static void on_done(void *user, const struct action_result *result)
 
 static void run(const char *text, span timeout, struct seen *seen)
 {
-        struct action_request want = {.argv = (char *[]){"/bin/sh", "-c", (char *)text, NULL},
-                                      .env = (char *[]){"PATH=/usr/bin:/bin", NULL},
+        struct action_request want = {.argv = (char *[]){"/bin/sh", "-c", (char *)text, nullptr},
+                                      .env = (char *[]){"PATH=/usr/bin:/bin", nullptr},
                                       .cgroup = "",
                                       .timeout = timeout};
         struct action *a;
@@ -244,7 +244,7 @@ static void a_script_that_fails_does_not_confirm_a_stop(void **state)
         static const struct {
                 enum script_style style;
                 const char *text; /* NULL: removed */
-        } row[] = {{SCRIPT_LSB, NULL},
+        } row[] = {{SCRIPT_LSB, nullptr},
                    {SCRIPT_LSB, "#!/bin/sh\nexit 5\n"},
                    {SCRIPT_HEARTBEAT, "#!/bin/sh\necho 'Permission denied'\nexit 1\n"}};
 
@@ -305,5 +305,5 @@ int main(void)
                 cmocka_unit_test_teardown(a_resource_whose_probe_failed_is_still_stopped, stage_clear),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

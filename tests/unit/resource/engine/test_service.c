@@ -60,14 +60,14 @@ static int systemd_up(void **state)
                  hybrid ? "/unified" : "", getpid());
         stage.unshare = fork();
         if (stage.unshare == 0) {
-                execl(SYSTEMD_STAGE, SYSTEMD_STAGE, stage.cgroup, NULL);
+                execl(SYSTEMD_STAGE, SYSTEMD_STAGE, stage.cgroup, nullptr);
                 _exit(1);
         }
         for (int i = 0; i < 1500; i++) {
                 stage.init = child_of(stage.unshare);
                 if (has_socket(PRIVATE) && has_socket(BROKER))
                         return 0;
-                if (waitpid(stage.unshare, NULL, WNOHANG) == stage.unshare)
+                if (waitpid(stage.unshare, nullptr, WNOHANG) == stage.unshare)
                         break;
                 usleep(10000);
         }
@@ -85,7 +85,7 @@ static int systemd_down(void **state)
         if (stage.init > 0)
                 kill(stage.init, SIGKILL);
         kill(stage.unshare, SIGKILL);
-        waitpid(stage.unshare, NULL, 0);
+        waitpid(stage.unshare, nullptr, 0);
         for (int i = 0; i < 1000 && liveness_cgroup_is_populated(stage.cgroup); i++)
                 usleep(10000);
         snprintf(command, sizeof(command), "find %s -depth -type d -exec rmdir {} + 2>/dev/null",
@@ -205,7 +205,7 @@ static void over_the_private_socket(void **state)
 
 static void over_the_detected_bus(void **state)
 {
-        lives(NULL);
+        lives(nullptr);
 }
 
 static void unit_lifecycle_works_over_the_broker(void **state)
@@ -337,8 +337,8 @@ int main(int argc, char **argv)
 
         if (argc > 1) {
                 stage.init = 1;
-                return strcmp(argv[1], "found") ? cmocka_run_group_tests(private, NULL, NULL)
-                                                : cmocka_run_group_tests(found, NULL, NULL);
+                return strcmp(argv[1], "found") ? cmocka_run_group_tests(private, nullptr, nullptr)
+                                                : cmocka_run_group_tests(found, nullptr, nullptr);
         }
         return cmocka_run_group_tests(tests, systemd_up, systemd_down);
 }

@@ -81,5 +81,5 @@ int main(void)
                 cmocka_unit_test(test_unrecognized_output_is_ignored),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -143,5 +143,5 @@ int main(int argc, char **argv)
                 TEST(what_is_lacked_is_forgotten_when_nobody_has_it),
         };
 
-        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, NULL, NULL) : 77;
+        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, nullptr, nullptr) : 77;
 }

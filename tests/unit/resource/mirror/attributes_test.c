@@ -25,7 +25,7 @@ static const char *path_of(int node, const char *name)
 
 static bool is_labeled(int node, const char *name)
 {
-        return getxattr(path_of(node, name), LABEL, NULL, 0) == 3;
+        return getxattr(path_of(node, name), LABEL, nullptr, 0) == 3;
 }
 
 static void security_attributes_are_reported_or_replicated(void **state)
@@ -180,7 +180,7 @@ static void all_of_many_attributes_are_replicated(void **state)
 
         set_attributes(fd, 100, 2);
         play_level(&p);
-        assert_int_equal(listxattr(path_of(1, "a/x"), NULL, 0), flistxattr(fd, NULL, 0));
+        assert_int_equal(listxattr(path_of(1, "a/x"), nullptr, 0), flistxattr(fd, nullptr, 0));
 }
 
 /* The names exceed first the usual buffer, then the limit of an item, and then that of listxattr(). */
@@ -194,7 +194,7 @@ static void excess_attributes_are_reported_and_spare_the_acl(void **state)
         if (fsetxattr(fd, "system.posix_acl_access", acl, sizeof(acl) - 1, 0) == -1)
                 skip();
         for (int count = 50; count <= 350; count += 150) {
-                auto_free uint8_t *extra = NULL;
+                auto_free uint8_t *extra = nullptr;
                 size_t size;
                 set_attributes(fd, count, 200);
                 assert_int_equal(tree_get_xattrs(fd, &extra, &size), 0);
@@ -225,5 +225,5 @@ int main(int argc, char **argv)
                 TEST(an_overlong_path_is_named),
         };
 
-        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, NULL, NULL) : 77;
+        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, nullptr, nullptr) : 77;
 }

@@ -312,7 +312,7 @@ static int play_mounts(void)
             !can_write(t->path))
                 return 1;
         /* a disk that somebody mounts over it meanwhile is not ours to unmount */
-        if (mount("disk", t->path, "tmpfs", 0, NULL) == -1)
+        if (mount("disk", t->path, "tmpfs", 0, nullptr) == -1)
                 return 2;
         (void)write_protect_set(t, false);
         (void)write_protect_set(t, true);
@@ -322,7 +322,7 @@ static int play_mounts(void)
         text_format(link, sizeof(link), "%s/link", p.place);
         text_format(path, sizeof(path), "%s/0/tree", link);
         text_format(inner, sizeof(inner), "%s/a", t->path);
-        if (symlink(p.place, link) == -1 || mount("disk", inner, "tmpfs", 0, NULL) == -1 ||
+        if (symlink(p.place, link) == -1 || mount("disk", inner, "tmpfs", 0, nullptr) == -1 ||
             tree_open(path, &by_link, why) < 0)
                 return 4;
         if (write_protect_set(&by_link, true) != -EBUSY || umount(inner) == -1)
@@ -345,16 +345,16 @@ static int play_service(void)
         struct mirror_tree t;
         int up[2], status;
 
-        if (mount(NULL, "/", NULL, MS_REC | MS_SHARED, NULL) == -1 ||
-            mount("disk", path, "tmpfs", 0, NULL) == -1 || tree_open(path, &t, why) < 0 ||
+        if (mount(nullptr, "/", nullptr, MS_REC | MS_SHARED, nullptr) == -1 ||
+            mount("disk", path, "tmpfs", 0, nullptr) == -1 || tree_open(path, &t, why) < 0 ||
             write_protect_set(&t, true) != 0 || write_protect_set(&t, true) != 0 || can_write(path) ||
             socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, up) == -1)
                 return 6;
         pid_t service = fork();
         if (service == 0)
-                _exit(unshare(CLONE_NEWNS) == -1 || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) == -1 ||
-                      can_write(path) || write(up[1], &byte, 1) != 1 || read(up[1], &byte, 1) != 1 ||
-                      !can_write(path));
+                _exit(unshare(CLONE_NEWNS) == -1 ||
+                      mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) == -1 || can_write(path) ||
+                      write(up[1], &byte, 1) != 1 || read(up[1], &byte, 1) != 1 || !can_write(path));
         if (read(up[0], &byte, 1) != 1 || write_protect_set(&t, false) != 0 || !can_write(path) ||
             write(up[0], &byte, 1) != 1 || waitpid(service, &status, 0) != service || status != 0)
                 return 7;
@@ -367,7 +367,8 @@ static void mounts_of_others_stay(void **state)
         pid_t child = fork();
 
         if (child == 0) {
-                if (unshare(CLONE_NEWNS) == -1 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == -1)
+                if (unshare(CLONE_NEWNS) == -1 ||
+                    mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) == -1)
                         _exit(77);
                 int wrong = play_mounts();
                 _exit(wrong ? wrong : play_service());
@@ -440,7 +441,7 @@ static bool do_watched(const char *text)
                 primary_scan_and_publish(&n->lead);
         }
         file_events_free(n->m.file_events);
-        n->m.file_events = NULL;
+        n->m.file_events = nullptr;
         return true;
 }
 
@@ -675,5 +676,5 @@ int main(int argc, char **argv)
                 TEST(a_former_owner_forgets_its_surplus),
         };
 
-        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, NULL, NULL) : 77;
+        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, nullptr, nullptr) : 77;
 }

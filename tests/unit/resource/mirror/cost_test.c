@@ -530,5 +530,5 @@ int main(int argc, char **argv)
                 TEST(an_open_log_is_read_whole_every_five_minutes),
         };
 
-        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, NULL, NULL) : 77;
+        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, nullptr, nullptr) : 77;
 }

@@ -42,7 +42,7 @@ int injected_renameat2(int from_dir, const char *from, int to_dir, const char *t
                         sh(0, before_exchange);
                 if (opens_before_exchange)
                         writer = openat(to_dir, to, O_WRONLY | O_APPEND | O_CLOEXEC);
-                before_exchange = NULL;
+                before_exchange = nullptr;
                 opens_before_exchange = false;
         }
         return (int)syscall(SYS_renameat2, from_dir, from, to_dir, to, flags);
@@ -165,7 +165,7 @@ static void no_sync_counts_after_a_failure_until_the_files_are_verified(void **s
 static void an_unreadable_attribute_is_not_taken_for_absent(void **state)
 {
         const struct mirror_tree *tree = &p.node[0].m.tree;
-        auto_free uint8_t *extra = NULL;
+        auto_free uint8_t *extra = nullptr;
         size_t size;
 
         if (fsetxattr(tree->root, "user.a", "b", 1, 0) == -1)
@@ -306,7 +306,7 @@ static void damage_in_the_old_part_of_a_log_keeps_the_intact_copies(void **state
         sh(0, "{ echo intact; head -c 2M /dev/urandom; } >a/log");
         play_level(&p);
         int fd = openat(m->tree.root, "a/log", O_RDWR | O_CLOEXEC), watch = append_watch_start(fd);
-        char *disk = mmap(NULL, 4096, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+        char *disk = mmap(nullptr, 4096, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
         assert_ptr_not_equal(disk, MAP_FAILED);
         close(fd);
         int log = openat(m->tree.root, "a/log", O_WRONLY | O_APPEND | O_CLOEXEC);
@@ -516,5 +516,5 @@ int main(int argc, char **argv)
                 CASE(a_file_that_is_opened_during_a_repair_stays_in_place),
         };
 
-        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, NULL, NULL) : 77;
+        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, nullptr, nullptr) : 77;
 }

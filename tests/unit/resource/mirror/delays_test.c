@@ -38,5 +38,5 @@ int main(void)
                 cmocka_unit_test(services_start_again_when_a_restore_stalls_for_a_minute),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

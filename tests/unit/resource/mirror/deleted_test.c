@@ -79,7 +79,7 @@ static void generations_keep_their_names(void **state)
 
 static void names_that_are_not_text_keep_their_bytes(void **state)
 {
-        json_t *sample = json_loads("{\"path\": \"caf?\", \"path_hex\": \"636166e9\"}", 0, NULL);
+        json_t *sample = json_loads("{\"path\": \"caf?\", \"path_hex\": \"636166e9\"}", 0, nullptr);
         json_t *written = request_set_file_name(json_object(), "path", "caf\xe9");
         char name[8];
 
@@ -102,5 +102,5 @@ int main(void)
                 cmocka_unit_test(names_that_are_not_text_keep_their_bytes),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -77,7 +77,7 @@ static size_t compare_with_git(const char *list)
                 text_format(path, sizeof(path), "%.*s", (int)(n - is_directory), paths[i]);
                 text_format(line, sizeof(line), "\n%s\n", path);
                 bool excluded = pattern_excludes(list, path, is_directory);
-                if (excluded != (strstr(ignored, line) != NULL))
+                if (excluded != (strstr(ignored, line) != nullptr))
                         fail_msg("'%s' is %s by:\n%s", paths[i], excluded ? "excluded" : "not excluded",
                                  list);
                 count += excluded;
@@ -280,5 +280,5 @@ int main(int argc, char **argv)
                 TEST(a_file_that_becomes_an_excluded_directory_is_deleted),
         };
 
-        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, NULL, NULL) : 77;
+        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, nullptr, nullptr) : 77;
 }

@@ -72,8 +72,8 @@ static void holes_are_cut_as_zeros(void **state)
                 assert_int_equal(pwrite(b, zeros, sizeof(zeros), at), sizeof(zeros));
         write_data(a);
         write_data(b);
-        assert_true(chunk_split_file(a, SIZE, 0, seed, NULL, keep, &sparse));
-        assert_true(chunk_split_file(b, SIZE, 0, seed, NULL, keep, &dense));
+        assert_true(chunk_split_file(a, SIZE, 0, seed, nullptr, keep, &sparse));
+        assert_true(chunk_split_file(b, SIZE, 0, seed, nullptr, keep, &dense));
         assert_int_equal(sparse.count, dense.count);
         assert_memory_equal(sparse.chunk, dense.chunk, sizeof(sparse.chunk));
         close(a);
@@ -99,5 +99,5 @@ int main(void)
                 cmocka_unit_test(a_hole_ends_where_the_file_does),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

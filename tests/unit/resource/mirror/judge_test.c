@@ -103,5 +103,5 @@ int main(void)
                 cmocka_unit_test(timelines_are_numbered_upwards),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -122,9 +122,9 @@ static void a_large_file_does_not_displace_smaller_shares(void **state)
 /* The files of a deleted directory are held back, and can arrive after it. A new minute would make the directory the oldest entry. */
 static void a_deleted_directory_outlasts_the_files_of_its_share(void **state)
 {
-        while (time(NULL) % 60 >= 45)
+        while (time(nullptr) % 60 >= 45)
                 usleep(100000);
-        trash_add_directory(trash, &p.node[0].m.tree, NULL, "large/late",
+        trash_add_directory(trash, &p.node[0].m.tree, nullptr, "large/late",
                             &(struct item){.type = ITEM_DIRECTORY, .mode = 0750, .uid = 33});
         flood("large", 33);
         sh(0, "test -d " KEPT "/*/large/late");
@@ -320,5 +320,5 @@ int main(int argc, char **argv)
                 KEEPING(a_restore_refuses_an_owner_that_is_in_doubt),
         };
 
-        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, NULL, NULL) : 77;
+        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, nullptr, nullptr) : 77;
 }

@@ -278,5 +278,5 @@ int main(int argc, char **argv)
                 cmocka_unit_test(both_forms_of_told_are_read),
         };
 
-        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, NULL, NULL) : 77;
+        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, nullptr, nullptr) : 77;
 }

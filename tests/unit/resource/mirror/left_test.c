@@ -321,5 +321,5 @@ int main(int argc, char **argv)
                 TEST(the_disk_of_a_machine_that_runs_is_named),
         };
 
-        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, NULL, NULL) : 77;
+        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, nullptr, nullptr) : 77;
 }

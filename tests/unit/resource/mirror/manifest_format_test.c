@@ -18,7 +18,7 @@ static sqlite3 *db;
 
 static void execute(const char *sql)
 {
-        if (sqlite3_exec(db, sql, NULL, NULL, NULL) != SQLITE_OK)
+        if (sqlite3_exec(db, sql, nullptr, nullptr, nullptr) != SQLITE_OK)
                 fail_msg("%s", sqlite3_errmsg(db));
 }
 
@@ -28,7 +28,7 @@ static const char *query(const char *sql)
         static char text[256];
         sqlite3_stmt *s;
 
-        assert_int_equal(sqlite3_prepare_v2(db, sql, -1, &s, NULL), SQLITE_OK);
+        assert_int_equal(sqlite3_prepare_v2(db, sql, -1, &s, nullptr), SQLITE_OK);
         text_copy(text, sizeof(text),
                   sqlite3_step(s) == SQLITE_ROW ? (const char *)sqlite3_column_text(s, 0) : "");
         sqlite3_finalize(s);
@@ -128,7 +128,7 @@ static void the_patterns_are_read_and_written(void **state)
 {
         open_manifest();
         assert_true(history_is_manifest_rebuilt(&m));
-        assert_int_equal(exclude_apply_patterns(&m.exclude, m.manifest, "*.o\n", NULL), 0);
+        assert_int_equal(exclude_apply_patterns(&m.exclude, m.manifest, "*.o\n", nullptr), 0);
         assert_string_equal(m.exclude.primary, "/tmp/\n");
 
         execute("DELETE FROM thing WHERE " THING("rebuilt"));
@@ -207,5 +207,5 @@ int main(int argc, char **argv)
                 WITH_SAMPLE(the_directory_is_recorded_by_file_system_inode_and_birth),
         };
 
-        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, NULL, NULL) : 77;
+        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, nullptr, nullptr) : 77;
 }

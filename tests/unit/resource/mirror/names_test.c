@@ -117,5 +117,5 @@ int main(int argc, char **argv)
                 TEST(an_inode_that_is_used_again),
         };
 
-        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, NULL, NULL) : 77;
+        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, nullptr, nullptr) : 77;
 }

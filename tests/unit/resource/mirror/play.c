@@ -58,8 +58,8 @@ static void turn_on(struct play *p, int i)
         n->m.busy_files = busy_files_new();
         n->m.server = mirror_server_new(&setup);
         n->m.wakeup_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-        pthread_mutex_init(&n->m.lock, NULL);
-        mirror_init_hash_seed(&n->m, NULL);
+        pthread_mutex_init(&n->m.lock, nullptr);
+        mirror_init_hash_seed(&n->m, nullptr);
         n->m.last_primary_timeline = manifest_get_number(n->m.manifest, "opened");
 }
 
@@ -76,7 +76,7 @@ static void turn_off(struct node *n)
         path_set_clear(&n->follow.scan.busy_paths);
         n->leads = n->follows = false;
         if (n->follow.applier.sync_running)
-                pthread_join(n->follow.applier.sync_thread, NULL);
+                pthread_join(n->follow.applier.sync_thread, nullptr);
         n->follow.applier.sync_running = false;
         id_map_end(&n->follow.id_map);
         item_destroy(&n->follow.root);
@@ -224,7 +224,7 @@ static void *answer(void *user)
 
         free(user);
         mirror_server_handle_connection(a.serve, a.fd);
-        return NULL;
+        return nullptr;
 }
 
 static int connect_to(struct play *p, struct mirror_replica *f)
@@ -236,7 +236,7 @@ static int connect_to(struct play *p, struct mirror_replica *f)
         if (!a || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) == -1)
                 fail("socketpair", errno);
         *a = (struct answer){.serve = p->node[p->owner].m.server, .fd = ends[1]};
-        if (pthread_create(&thread, NULL, answer, a) != 0)
+        if (pthread_create(&thread, nullptr, answer, a) != 0)
                 fail("pthread_create", errno);
         pthread_detach(thread);
         return replica_connect_primary(f, ends[0]);

@@ -39,7 +39,7 @@ static void become_it(int socket)
         else
                 fcntl(socket, F_SETFD, 0);
         setenv("HAVEN_RELEASE", HAVEN_VERSION, 1);
-        execl(program, "haven-mirror", (char *)NULL);
+        execl(program, "haven-mirror", (char *)nullptr);
         _exit(127);
 }
 
@@ -301,5 +301,5 @@ int main(int argc, char **argv)
         program = argv[1];
         if (argc > 2)
                 cmocka_set_test_filter(argv[2]);
-        return geteuid() == 0 ? cmocka_run_group_tests(tests, NULL, NULL) : 77;
+        return geteuid() == 0 ? cmocka_run_group_tests(tests, nullptr, nullptr) : 77;
 }

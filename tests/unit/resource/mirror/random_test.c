@@ -66,7 +66,7 @@ static void read_contents(const char *path, struct seen *seen)
                 ssize_t n = bytes ? pread(fd, bytes, (size_t)(end - at), at) : 0;
                 while (n > 0 && (c = memmem(c, (size_t)(bytes + n - c), word, strlen(word)))) {
                         c += strlen(word);
-                        unsigned long k = strtoul(c, NULL, 10);
+                        unsigned long k = strtoul(c, nullptr, 10);
                         if (k < CONTENTS)
                                 seen->content[k] = true;
                 }
@@ -86,8 +86,8 @@ static int by_text(const void *a, const void *b)
 /* The names are sorted, because their order in a directory differs between machines, and a seed would then too. */
 static void scan(const char *path, struct listing *l, struct seen *seen)
 {
-        struct dirent **entries = NULL;
-        int count = scandir(path, &entries, NULL, alphasort);
+        struct dirent **entries = nullptr;
+        int count = scandir(path, &entries, nullptr, alphasort);
         char below[4096];
         struct stat st;
 
@@ -177,7 +177,7 @@ static void note_states(const char *root)
 {
         struct listing l = {0};
 
-        scan(root, &l, NULL);
+        scan(root, &l, nullptr);
         for (size_t i = 0; i < l.files && state_count < STATES / 2; i++) {
                 uint64_t s = is_regular(l.file[i]) ? state_of(l.file[i]) : 0, *at = find_state(s);
                 if (!s || *at)
@@ -194,7 +194,7 @@ static bool are_known(const char *root)
         struct listing l = {0};
         bool known = true;
 
-        scan(root, &l, NULL);
+        scan(root, &l, nullptr);
         for (size_t i = 0; i < l.files; i++)
                 if (state_count < STATES / 2 && is_regular(l.file[i]) && !*find_state(state_of(l.file[i]))) {
                         fprintf(stderr, "%s is as nobody has had it\n", l.file[i]);
@@ -236,10 +236,10 @@ static void change_tree(const char *root)
         struct listing l = {0};
         char fresh[4096], command[4200];
 
-        scan(root, &l, NULL);
+        scan(root, &l, nullptr);
         const char *dir = l.dir[pick((unsigned)l.dirs)];
-        const char *file = l.files ? l.file[pick((unsigned)l.files)] : NULL;
-        const char *other = l.files ? l.file[pick((unsigned)l.files)] : NULL;
+        const char *file = l.files ? l.file[pick((unsigned)l.files)] : nullptr;
+        const char *other = l.files ? l.file[pick((unsigned)l.files)] : nullptr;
         text_format(fresh, sizeof(fresh), "%s/%c%u", dir, "abc"[pick(3)], pick(6));
         if (!file || !other) {
                 write_content(fresh, O_TRUNC);
@@ -279,12 +279,12 @@ static void change(struct play *p, int node)
         memset(&before, 0, sizeof(before));
         memset(&after, 0, sizeof(after));
         memset(&owner, 0, sizeof(owner));
-        scan(p->node[node].path, NULL, &before);
+        scan(p->node[node].path, nullptr, &before);
         change_tree(p->node[node].path);
         note_states(p->node[node].path);
-        scan(p->node[node].path, NULL, &after);
+        scan(p->node[node].path, nullptr, &after);
         if (p->owner >= 0 && p->owner != node)
-                scan(p->node[p->owner].path, NULL, &owner);
+                scan(p->node[p->owner].path, nullptr, &owner);
         for (unsigned i = 0; i < contents; i++)
                 if (before.content[i] && !after.content[i] && !owner.content[i])
                         dropped[i] = true;
@@ -301,16 +301,16 @@ static void cut_power(struct play *p, int node)
         memset(&before, 0, sizeof(before));
         memset(&after, 0, sizeof(after));
         scan(p->node[node].path, &l, &before);
-        const char *file = l.files ? l.file[pick((unsigned)l.files)] : NULL;
+        const char *file = l.files ? l.file[pick((unsigned)l.files)] : nullptr;
         if (file && is_regular(file) && truncate(file, 0) == -1)
                 fprintf(stderr, "%s: %s\n", file, strerror(errno));
         listing_done(&l);
         state = dice;
         note_states(p->node[node].path);
         for (int i = 0; i < NODES; i++) {
-                scan(p->node[i].path, NULL, &after);
+                scan(p->node[i].path, nullptr, &after);
                 text_format(aside, sizeof(aside), "%s/aside", p->node[i].m.tree.work_path);
-                scan(aside, NULL, &after);
+                scan(aside, nullptr, &after);
         }
         for (unsigned i = 0; i < contents; i++)
                 dropped[i] |= before.content[i] && !after.content[i];
@@ -345,11 +345,11 @@ static void describe(const char *root, const char *path, FILE *to)
 static char *describe_tree(const char *root)
 {
         struct listing l = {0};
-        char *text = NULL;
+        char *text = nullptr;
         size_t size;
         FILE *to = open_memstream(&text, &size);
 
-        scan(root, &l, NULL);
+        scan(root, &l, nullptr);
         qsort(l.dir, l.dirs, sizeof(*l.dir), by_text);
         qsort(l.file, l.files, sizeof(*l.file), by_text);
         for (size_t i = 1; i < l.dirs; i++)
@@ -400,10 +400,10 @@ static bool is_all_there(const struct play *p)
         char aside[512];
 
         memset(&seen, 0, sizeof(seen));
-        scan(p->node[p->owner].path, NULL, &seen);
+        scan(p->node[p->owner].path, nullptr, &seen);
         for (int i = 0; i < NODES; i++) {
                 text_format(aside, sizeof(aside), "%s/aside", p->node[i].m.tree.work_path);
-                scan(aside, NULL, &seen);
+                scan(aside, nullptr, &seen);
         }
         for (unsigned i = 0; i < contents; i++)
                 if (!seen.content[i] && !dropped[i]) {
@@ -420,8 +420,8 @@ static void tell_lost(const struct play *p)
 
         memset(&seen, 0, sizeof(seen));
         for (int i = 0; i < NODES; i++) {
-                scan(p->node[i].path, NULL, &seen);
-                scan(p->node[i].m.tree.work_path, NULL, &seen);
+                scan(p->node[i].path, nullptr, &seen);
+                scan(p->node[i].m.tree.work_path, nullptr, &seen);
         }
         for (unsigned i = 0; i < contents; i++)
                 if (!seen.content[i] && !dropped[i])
@@ -445,8 +445,8 @@ static void run_machine(const char *root, bool tells)
         struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = 100, .l_len = 2};
         struct listing l = {0};
 
-        scan(root, &l, NULL);
-        const char *file = l.files ? l.file[pick((unsigned)l.files)] : NULL;
+        scan(root, &l, nullptr);
+        const char *file = l.files ? l.file[pick((unsigned)l.files)] : nullptr;
         if (file && is_regular(file))
                 machine = open(file, O_RDWR | O_NOFOLLOW | O_CLOEXEC);
         if (machine != -1 && fcntl(machine, F_OFD_SETLK, &lock) == -1)
@@ -520,7 +520,7 @@ static bool repair_from(struct node *n, const struct node *intact, const struct 
         const char *failure =
                 apply_clone_or_copy(&c, from, fd, d->size)
                         ? "cannot copy"
-                        : repair_install_replacement(&c, d, fd, is_primary ? &m->dirty_paths : NULL);
+                        : repair_install_replacement(&c, d, fd, is_primary ? &m->dirty_paths : nullptr);
 
         if (failure)
                 fprintf(stderr, "%s is not repaired: %s\n", d->path, failure);
@@ -541,8 +541,8 @@ static bool damage_file(struct play *p, int node)
 
         play_level(p);
         (void)play_follow(p, node); /* its scan records the present timestamps */
-        scan(n->path, &l, NULL);
-        const char *file = l.files ? l.file[pick((unsigned)l.files)] : NULL;
+        scan(n->path, &l, nullptr);
+        const char *file = l.files ? l.file[pick((unsigned)l.files)] : nullptr;
         if (file && lstat(file, &st) == 0 && S_ISREG(st.st_mode) && st.st_size > 0 && st.st_nlink == 1) {
                 good = flip_bit(n, file + strlen(n->path) + 1, &d);
                 if (!good)
@@ -646,11 +646,11 @@ static bool run(uint64_t seed, bool tells)
 
 int main(int argc, char **argv)
 {
-        uint64_t seed = argc > 1 ? strtoull(argv[1], NULL, 10) : 1;
-        uint64_t runs = argc > 2 ? strtoull(argv[2], NULL, 10) : argc > 1 ? 1 : 4;
+        uint64_t seed = argc > 1 ? strtoull(argv[1], nullptr, 10) : 1;
+        uint64_t runs = argc > 2 ? strtoull(argv[2], nullptr, 10) : argc > 1 ? 1 : 4;
         uint64_t bad = 0;
 
-        steps = argc > 3 ? (unsigned)strtoul(argv[3], NULL, 10) : STEPS;
+        steps = argc > 3 ? (unsigned)strtoul(argv[3], nullptr, 10) : STEPS;
         writers = argc > 4 && strcmp(argv[4], "writers") == 0;
         flips = argc > 4 && strcmp(argv[4], "damage") == 0;
         play_slice_bytes = argc > 4 && strcmp(argv[4], "slices") == 0 ? 500000 : 0;

@@ -16,8 +16,9 @@ static void damage_manifest(int node)
 
         play_crash(&p, node);
         assert_int_equal(sqlite3_open(p.node[node].manifest, &db), SQLITE_OK);
-        assert_int_equal(sqlite3_exec(db, "PRAGMA wal_checkpoint(TRUNCATE)", NULL, NULL, NULL), SQLITE_OK);
-        sqlite3_prepare_v2(db, "SELECT rootpage FROM sqlite_master WHERE name = 'entry'", -1, &s, NULL);
+        assert_int_equal(sqlite3_exec(db, "PRAGMA wal_checkpoint(TRUNCATE)", nullptr, nullptr, nullptr),
+                         SQLITE_OK);
+        sqlite3_prepare_v2(db, "SELECT rootpage FROM sqlite_master WHERE name = 'entry'", -1, &s, nullptr);
         assert_int_equal(sqlite3_step(s), SQLITE_ROW);
         off_t offset = (off_t)(sqlite3_column_int(s, 0) - 1) * PAGE;
         sqlite3_finalize(s);
@@ -92,5 +93,5 @@ int main(int argc, char **argv)
                 TEST(unsynced_changes_do_not_count_after_a_reboot),
         };
 
-        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, NULL, NULL) : 77;
+        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, nullptr, nullptr) : 77;
 }

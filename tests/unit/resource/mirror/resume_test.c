@@ -104,8 +104,8 @@ static void the_digest_follows_the_changes_without_reading_the_entries(void **st
                 assert_int_equal(manifest_compute_digest(m), tracked);
                 assert_in_range(steps, 1, 49);
                 /* An earlier release leaves an outdated value. */
-                assert_int_equal(sqlite3_exec(m->db, "UPDATE thing SET value = 1 WHERE name = 'digest'", NULL,
-                                              NULL, NULL),
+                assert_int_equal(sqlite3_exec(m->db, "UPDATE thing SET value = 1 WHERE name = 'digest'",
+                                              nullptr, nullptr, nullptr),
                                  SQLITE_OK);
                 play_crash(&p, i);
                 assert_int_equal(manifest_compute_digest(p.node[i].m.manifest), tracked);
@@ -196,5 +196,5 @@ int main(int argc, char **argv)
                 TEST(the_digest_and_its_messages_keep_their_format),
         };
 
-        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, NULL, NULL) : 77;
+        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, nullptr, nullptr) : 77;
 }

@@ -134,7 +134,7 @@ static void restart_amid_a_change(void **state)
         assert_int_equal(manifest_open(p.node[0].manifest, true, &p.node[0].m.manifest), 0);
         play_lead(&p, 0);
         play_follow(&p, 1);
-        assert_int_equal(waitpid(writer, NULL, 0), writer);
+        assert_int_equal(waitpid(writer, nullptr, 0), writer);
         assert_true(has(1, "newest", true));
 }
 
@@ -216,7 +216,7 @@ static void found_and_not_written_down(void **state)
         look_into("b");
         assert_int_equal(setrlimit(RLIMIT_FSIZE, &size), 0);
         file_events_free(n->m.file_events);
-        n->m.file_events = NULL;
+        n->m.file_events = nullptr;
         for (int i = 0; i < 3; i++)
                 play_follow(&p, 1);
         assert_true(has(1, "one", true) || has(1, "one", false));
@@ -248,7 +248,7 @@ static void events_lost_in_mid_look(void **state)
         assert_true(full_scan_recurs_after(1000, false));
         assert_true(full_scan_recurs_after(60000, true));
         file_events_free(m->file_events);
-        m->file_events = NULL;
+        m->file_events = nullptr;
 }
 
 static void written_through_a_name_that_is_gone(void **state)
@@ -413,10 +413,10 @@ static void (*amid)(void); /* happens once, between the moments in which a look 
 int clock_gettime(clockid_t clock, struct timespec *t)
 {
         int r = (int)syscall(SYS_clock_gettime, clock, t);
-        void (*happens)(void) = clock == CLOCK_MONOTONIC ? amid : NULL;
+        void (*happens)(void) = clock == CLOCK_MONOTONIC ? amid : nullptr;
 
         if (happens) {
-                amid = NULL;
+                amid = nullptr;
                 happens();
         }
         t->tv_sec += clock == CLOCK_REALTIME ? later : 0;
@@ -437,7 +437,7 @@ static void written_through_an_old_mapping(void **state)
                 skip(); /* which dates the first write alone, whatever is done */
         text_format(path, sizeof(path), "%s/a/x", n->path);
         int fd = open(path, O_RDWR | O_CLOEXEC);
-        char *map = mmap(NULL, 4, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+        char *map = mmap(nullptr, 4, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
         assert_ptr_not_equal(map, MAP_FAILED);
         close(fd);
         map[0] = 'O';
@@ -516,7 +516,7 @@ static void rewritten_all_the_time(void **state)
                 rests = busy_files_in_cooldown(p.node[0].m.busy_files, "a", "big", item_timespec_ns(&now));
         }
         kill(writer, SIGKILL);
-        waitpid(writer, NULL, 0);
+        waitpid(writer, nullptr, 0);
         assert_true(rests); /* others have their turn */
 }
 
@@ -660,7 +660,7 @@ static void a_fast_link_has_its_rate(void **state)
         assert_int_equal(channel_flush(w), 0);
         assert_true(mirror_now_ms() - began >= 480); /* 600, less what may leave at once */
         channel_close(w);
-        assert_int_equal(waitpid(other, NULL, 0), other);
+        assert_int_equal(waitpid(other, nullptr, 0), other);
 }
 
 int main(int argc, char **argv)
@@ -701,5 +701,5 @@ int main(int argc, char **argv)
                 cmocka_unit_test(a_fast_link_has_its_rate),
         };
 
-        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, NULL, NULL) : 77;
+        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, nullptr, nullptr) : 77;
 }

@@ -120,6 +120,6 @@ struct cost cost_since(struct cost before)
         char text[512] = "";
 
         assert_true(file_read("/proc/thread-self/io", text, sizeof(text) - 1) > 0);
-        return (struct cost){.read = strtoull(strstr(text, "rchar:") + 6, NULL, 10) - before.read,
-                             .written = strtoull(strstr(text, "wchar:") + 6, NULL, 10) - before.written};
+        return (struct cost){.read = strtoull(strstr(text, "rchar:") + 6, nullptr, 10) - before.read,
+                             .written = strtoull(strstr(text, "wchar:") + 6, nullptr, 10) - before.written};
 }

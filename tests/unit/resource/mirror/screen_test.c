@@ -146,7 +146,7 @@ static void the_stored_damage_is_read_and_written(void **state)
                 "{\"files\":[{\"automatic\":true,\"ctime\":1800000000000000002,\"found\":\"ffeeddccbbaa99887766554433221100\","
                 "\"inode\":-2,\"kind\":\"unrecorded\",\"mtime\":1800000000000000001,\"path\":\"a/caf?\","
                 "\"path_hex\":\"612f636166e9\",\"recorded\":\"00112233445566778899aabbccddeeff\",\"size\":4}]}";
-        json_t *json = json_loads(sample, 0, NULL);
+        json_t *json = json_loads(sample, 0, nullptr);
         struct damaged_file d;
 
         damage_from_json(json);
@@ -162,7 +162,7 @@ static void the_stored_progress_is_read_and_written(void **state)
 {
         static const char sample[] =
                 "{\"began\":1800000600,\"created\":1800000000,\"directory\":\"a/b\",\"ended\":0,\"name\":\"x\",\"running\":true}";
-        json_t *json = json_loads(sample, 0, NULL);
+        json_t *json = json_loads(sample, 0, nullptr);
         struct scrub_progress progress;
 
         scrub_progress_from_json(json, &progress);
@@ -198,5 +198,5 @@ int main(int argc, char **argv)
                 cmocka_unit_test(the_first_pass_comes_soon_and_later_ones_at_the_interval),
         };
 
-        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, NULL, NULL) : 77;
+        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, nullptr, nullptr) : 77;
 }

@@ -51,7 +51,7 @@ static void app_start(int node)
         if (app.pid == 0) {
                 dup2(ends[1], STDIN_FILENO);
                 dup2(ends[1], STDOUT_FILENO);
-                execlp("python3", "python3", "-S", "-c", program, path, (char *)NULL);
+                execlp("python3", "python3", "-S", "-c", program, path, (char *)nullptr);
                 _exit(127);
         }
         assert_true(app.pid > 0);
@@ -75,7 +75,7 @@ static void app_kill(void)
         if (app.pid <= 0)
                 return;
         kill(app.pid, SIGKILL);
-        waitpid(app.pid, NULL, 0);
+        waitpid(app.pid, nullptr, 0);
         close(app.socket);
         app.pid = 0;
 }
@@ -94,10 +94,11 @@ static int sum_in(const char *path)
         sqlite3 *db;
 
         text_format(uri, sizeof(uri), "file:%s?immutable=1", path);
-        assert_int_equal(sqlite3_open_v2(uri, &db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, NULL), SQLITE_OK);
+        assert_int_equal(sqlite3_open_v2(uri, &db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, nullptr),
+                         SQLITE_OK);
         assert_int_equal(sqlite3_prepare_v2(db,
                                             "SELECT (SELECT * FROM pragma_integrity_check), sum(n) FROM t",
-                                            -1, &s, NULL),
+                                            -1, &s, nullptr),
                          SQLITE_OK);
         assert_int_equal(sqlite3_step(s), SQLITE_ROW);
         assert_string_equal((const char *)sqlite3_column_text(s, 0), "ok");
@@ -443,8 +444,9 @@ static struct cost replicate_exactly(void)
         sh(0, "rm -f ../shop.db*; cp a/shop.db* ..");
         text_format(path, sizeof(path), "%s/../shop.db", p.node[0].path);
         assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
-        assert_int_equal(sqlite3_exec(db, "PRAGMA synchronous = OFF; SELECT * FROM t", NULL, NULL, NULL),
-                         SQLITE_OK);
+        assert_int_equal(
+                sqlite3_exec(db, "PRAGMA synchronous = OFF; SELECT * FROM t", nullptr, nullptr, nullptr),
+                SQLITE_OK);
         sqlite3_close(db);
         sh(0, "cmp ../shop.db ../../1/tree/a/shop.db");
         return cost;
@@ -530,7 +532,7 @@ static void random_transactions_arrive_exactly(void **state)
                                             "PRAGMA wal_checkpoint(TRUNCATE)\n",
                                             "PRAGMA incremental_vacuum\n"};
         const char *chosen = getenv("HAVEN_SEED");
-        unsigned seed = chosen ? (unsigned)strtoul(chosen, NULL, 10) : 1;
+        unsigned seed = chosen ? (unsigned)strtoul(chosen, nullptr, 10) : 1;
 
         begin_large_database(seed % 2 ? "PRAGMA page_size = 1024\nPRAGMA auto_vacuum = INCREMENTAL\n" : "");
         for (size_t round = 0; round < 8 * ARRAY_SIZE(modes); round++) {
@@ -666,5 +668,5 @@ int main(int argc, char **argv)
                 CASE(pages_are_tracked_until_half_an_hour_after_the_last_commit),
         };
 
-        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, NULL, NULL) : 77;
+        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, nullptr, nullptr) : 77;
 }

@@ -62,11 +62,11 @@ static void only_another_haven_mirror_prevents_the_start(void **state)
         int listening = listen(fd, 1);
         assert_int_equal(seteuid(0), 0);
         assert_int_equal(listening, 0);
-        assert_int_equal(mirror_listener_open(NULL, 0, 6694, 1, close_connection, NULL), 0);
+        assert_int_equal(mirror_listener_open(nullptr, 0, 6694, 1, close_connection, nullptr), 0);
         close(fd);
 
-        assert_int_equal(mirror_listener_open(NULL, 0, 6694, 2, close_connection, NULL), 0);
-        assert_int_equal(mirror_listener_open(NULL, 0, 6694, 2, close_connection, NULL), -EADDRINUSE);
+        assert_int_equal(mirror_listener_open(nullptr, 0, 6694, 2, close_connection, nullptr), 0);
+        assert_int_equal(mirror_listener_open(nullptr, 0, 6694, 2, close_connection, nullptr), -EADDRINUSE);
 }
 
 /* Abstract sockets belong to the network namespace, so the tests have one of their own. */
@@ -77,5 +77,6 @@ int main(void)
                 cmocka_unit_test(only_another_haven_mirror_prevents_the_start),
         };
 
-        return geteuid() == 0 && unshare(CLONE_NEWNET) == 0 ? cmocka_run_group_tests(tests, NULL, NULL) : 77;
+        return geteuid() == 0 && unshare(CLONE_NEWNET) == 0 ? cmocka_run_group_tests(tests, nullptr, nullptr)
+                                                            : 77;
 }

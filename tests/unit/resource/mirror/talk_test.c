@@ -133,5 +133,5 @@ int main(void)
                 cmocka_unit_test(anything_else_is_refused),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

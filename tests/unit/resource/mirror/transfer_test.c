@@ -21,7 +21,7 @@ static uint64_t bytes_written(void)
         char text[512] = "";
 
         assert_true(file_read("/proc/thread-self/io", text, sizeof(text) - 1) > 0);
-        return strtoull(strstr(text, "wchar:") + 6, NULL, 10);
+        return strtoull(strstr(text, "wchar:") + 6, nullptr, 10);
 }
 
 static void turn(void)
@@ -446,5 +446,5 @@ int main(int argc, char **argv)
                 cmocka_unit_test(the_announcement_keeps_its_format),
         };
 
-        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, NULL, NULL) : 77;
+        return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, nullptr, nullptr) : 77;
 }

@@ -96,7 +96,7 @@ static int after_creation(long result, int at, const char *name)
 {
         if (result == 0 && intruder)
                 assert_int_equal(renameat2(at, intruder, at, name, RENAME_EXCHANGE), 0);
-        intruder = NULL;
+        intruder = nullptr;
         return (int)result;
 }
 
@@ -115,7 +115,7 @@ static void *answer(void *fd)
         size_t which;
 
         receiver = channel_server_handshake(*(int *)fd, &secret, 1, &which);
-        return NULL;
+        return nullptr;
 }
 
 static int connect_wires(void **state)
@@ -124,10 +124,10 @@ static int connect_wires(void **state)
         int ends[2];
 
         if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) == -1 ||
-            pthread_create(&thread, NULL, answer, &ends[1]) != 0)
+            pthread_create(&thread, nullptr, answer, &ends[1]) != 0)
                 return -1;
         sender = channel_client_handshake(ends[0], secret.bytes, 0);
-        pthread_join(thread, NULL);
+        pthread_join(thread, nullptr);
         return sender && receiver ? 0 : -1;
 }
 
@@ -143,7 +143,7 @@ static void send_sample(const char *hex)
         uint8_t bytes[256];
         size_t n = 0;
 
-        assert_int_equal(sodium_hex2bin(bytes, sizeof(bytes), hex, strlen(hex), NULL, &n, NULL), 0);
+        assert_int_equal(sodium_hex2bin(bytes, sizeof(bytes), hex, strlen(hex), nullptr, &n, nullptr), 0);
         writer_put_bytes(channel_begin_message(sender, bytes[0], n), bytes + 1, n - 1);
         channel_end_message(sender);
         assert_int_equal(channel_flush(sender), 0);
@@ -379,9 +379,9 @@ static void deleted_files_keep_their_format(void **state)
         expect_sample(DONE);
         expect_sample(DONE_MISSING);
 
-        assert_int_equal(restore(DIRECTORY_ITEM, NULL, "d", &file), 0);
+        assert_int_equal(restore(DIRECTORY_ITEM, nullptr, "d", &file), 0);
         assert_int_equal(restore(FILE_ITEM, FILE_BYTES, "d/f", &file), 0);
-        assert_int_equal(restore(LINK_ITEM, NULL, "d/l", &file), 0);
+        assert_int_equal(restore(LINK_ITEM, nullptr, "d/l", &file), 0);
         sh(0,
            "test \"$(stat -c '%a %u %g %Y' d/f) $(cat d/f) $(readlink d/l)\" = '640 1234 2345 1700000000 hi x'");
         assert_int_equal(status("d").st_uid, 1234);
@@ -397,7 +397,7 @@ static const char *serve_sample(const char *request, const char *rows)
 {
         static struct mirror_settings settings;
         static struct mirror_request r;
-        json_t *arguments = json_loads(request, 0, NULL), *expected = json_loads(rows, 0, NULL),
+        json_t *arguments = json_loads(request, 0, nullptr), *expected = json_loads(rows, 0, nullptr),
                *sent = json_array();
         request_operation_fn *serve =
                 request_find_operation(json_string_value(json_object_get(arguments, "operation")));
@@ -416,7 +416,7 @@ static const char *serve_sample(const char *request, const char *rows)
         serve(&r);
         close(ends[0]);
         for (ssize_t n; (n = recv(ends[1], text, sizeof(text), 0)) > 0;) {
-                json_t *message = json_loadb(text, (size_t)n, 0, NULL),
+                json_t *message = json_loadb(text, (size_t)n, 0, nullptr),
                        *row = json_object_get(message, "row");
 
                 json_integer_set(json_object_get(row, "deleted"), 0);
@@ -503,11 +503,11 @@ static void a_restore_does_not_give_away_what_takes_its_place(void **state)
 
         sh(0, "mkdir -m 700 private; echo secret >private/key; ln -s /etc link; chown -h 99 link");
         intruder = "private";
-        assert_int_equal(restore(DIRECTORY_ITEM, NULL, "d", &file), -EEXIST);
+        assert_int_equal(restore(DIRECTORY_ITEM, nullptr, "d", &file), -EEXIST);
         assert_int_equal(status("d").st_uid, 0);
         assert_int_equal(status("d").st_mode & 0777, 0700);
         intruder = "link";
-        assert_int_equal(restore(LINK_ITEM, NULL, "l", &file), -EEXIST);
+        assert_int_equal(restore(LINK_ITEM, nullptr, "l", &file), -EEXIST);
         assert_int_equal(status("l").st_uid, 99);
 }
 

@@ -27,7 +27,7 @@ static void *answer(void *unused)
         size_t which;
 
         receiver = channel_server_handshake(ends[1], &secret, 1, &which);
-        return NULL;
+        return nullptr;
 }
 
 static int connect_both(void **state)
@@ -35,9 +35,9 @@ static int connect_both(void **state)
         pthread_t thread;
 
         assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends), 0);
-        assert_int_equal(pthread_create(&thread, NULL, answer, NULL), 0);
+        assert_int_equal(pthread_create(&thread, nullptr, answer, nullptr), 0);
         sender = channel_client_handshake(ends[0], secret.bytes, 0);
-        pthread_join(thread, NULL);
+        pthread_join(thread, nullptr);
         return sender && receiver ? 0 : -1;
 }
 
@@ -87,7 +87,7 @@ static void *send_mixture(void *unused)
         send_large(1);
         send_ordinary();
         (void)channel_flush(sender);
-        return NULL;
+        return nullptr;
 }
 
 static void large_and_ordinary_messages_keep_their_order(void **state)
@@ -96,12 +96,12 @@ static void large_and_ordinary_messages_keep_their_order(void **state)
         for (int round = 0; round < 2; round++) {
                 pthread_t thread;
 
-                assert_int_equal(pthread_create(&thread, NULL, send_mixture, NULL), 0);
+                assert_int_equal(pthread_create(&thread, nullptr, send_mixture, nullptr), 0);
                 expect(ORDINARY_TAG, 4);
                 expect(LARGE_TAG, CHANNEL_LARGE_MESSAGE_MAX);
                 expect(LARGE_TAG, 1);
                 expect(ORDINARY_TAG, 4);
-                pthread_join(thread, NULL);
+                pthread_join(thread, nullptr);
                 randombytes_buf(content, sizeof(content)); /* the second round cannot be compressed */
         }
 }
@@ -249,5 +249,5 @@ int main(void)
                 cmocka_unit_test(the_cipher_keeps_its_format),
         };
 
-        return sodium_init() < 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
+        return sodium_init() < 0 ? 1 : cmocka_run_group_tests(tests, nullptr, nullptr);
 }

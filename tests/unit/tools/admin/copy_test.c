@@ -29,7 +29,7 @@ static void only_entries_below_a_directory_of_the_tree_are_valid(void **state)
                                             "/etc/app/\033",
                                             "key",
                                             ""};
-        json_auto_t *sample = json_load_file(SAMPLES "/file-tree-digests.json", 0, NULL);
+        json_auto_t *sample = json_load_file(SAMPLES "/file-tree-digests.json", 0, nullptr);
         size_t size;
 
         assert_true(file_tree_is_valid(sample, "/etc/app"));
@@ -37,7 +37,7 @@ static void only_entries_below_a_directory_of_the_tree_are_valid(void **state)
                 file_tree_decode(json_object_get(json_object_get(sample, "/etc/app/link"), "data"), &size);
         assert_string_equal(data, "key");
         assert_false(file_tree_is_valid(sample, "/etc/other"));
-        assert_false(file_tree_is_valid(NULL, "/etc/app"));
+        assert_false(file_tree_is_valid(nullptr, "/etc/app"));
         for (size_t i = 0; i < ARRAY_SIZE(wrong); i++) {
                 json_auto_t *tree = json_deep_copy(sample);
                 json_object_set(tree, wrong[i], json_object_get(sample, "/etc/app/key"));
@@ -49,7 +49,7 @@ static void only_security_attributes_are_valid(void **state)
 {
         static const char *const wrong[] = {"trusted.x", "system.posix_acl_access", "security.evm",
                                             "security.capability"};
-        json_auto_t *sample = json_load_file(SAMPLES "/file-tree-digests.json", 0, NULL);
+        json_auto_t *sample = json_load_file(SAMPLES "/file-tree-digests.json", 0, nullptr);
         json_t *entry = json_object_get(sample, "/etc/app/key"), *labels = json_object_get(entry, "labels");
         size_t size;
 
@@ -73,19 +73,19 @@ static void only_known_acl_entries_are_valid(void **state)
                                             "{\"owner\":8}",
                                             "{\"owner\":\"r\"}",
                                             "{\"user:\\u001b\":4}"};
-        json_auto_t *sample = json_load_file(SAMPLES "/file-tree-digests.json", 0, NULL);
+        json_auto_t *sample = json_load_file(SAMPLES "/file-tree-digests.json", 0, nullptr);
 
         for (size_t i = 0; i < ARRAY_SIZE(wrong); i++) {
                 json_object_set_new(json_object_get(sample, "/etc/app/key"), "acl",
-                                    json_loads(wrong[i], 0, NULL));
+                                    json_loads(wrong[i], 0, nullptr));
                 assert_false(file_tree_is_valid(sample, "/etc/app"));
         }
 }
 
 static void trees_with_embedded_content_are_rejected(void **state)
 {
-        json_auto_t *plain = json_load_file(SAMPLES "/file-tree.json", 0, NULL),
-                    *attributes = json_load_file(SAMPLES "/file-tree-attributes.json", 0, NULL);
+        json_auto_t *plain = json_load_file(SAMPLES "/file-tree.json", 0, nullptr),
+                    *attributes = json_load_file(SAMPLES "/file-tree-attributes.json", 0, nullptr);
 
         assert_true(plain && attributes);
         assert_false(file_tree_is_valid(plain, "/etc/app") || file_tree_is_valid(attributes, "/etc/app"));
@@ -118,9 +118,9 @@ static void a_file_is_replaced_only_after_it_has_been_saved(void **state)
         assert_non_null(realpath(mkdtemp(made), top));
         const char *path = PATH_FORMAT("%s/file", top);
         assert_int_equal(file_write_text(path, "new", 0600), 0);
-        json_auto_t *tree = file_tree_read(path, NULL, why);
+        json_auto_t *tree = file_tree_read(path, nullptr, why);
         assert_int_equal(file_write_text(path, "old", 0600), 0);
-        json_auto_t *old = file_tree_read(path, NULL, why);
+        json_auto_t *old = file_tree_read(path, nullptr, why);
 
         json_object_set_new(json_object_get(tree, path), "user", json_string("no such user"));
         assert_false(stage(&t, path, old, tree));
@@ -165,7 +165,7 @@ static void only_the_described_files_are_sent(void **state)
                    *moved = PATH_FORMAT("%s/moved", top), *other = PATH_FORMAT("%s/file", moved);
         assert_int_equal(mkdir(app, 0700), 0);
         assert_int_equal(file_write_text(file, "one", 0600), 0);
-        json_auto_t *tree = file_tree_read(app, NULL, why), *wanted = json_pack("[s]", file),
+        json_auto_t *tree = file_tree_read(app, nullptr, why), *wanted = json_pack("[s]", file),
                     *outside = json_pack("[s]", other);
         assert_true(file_transfer_send(tree, wanted, count_bytes, &count, why));
 
@@ -192,5 +192,5 @@ int main(void)
                 cmocka_unit_test(a_file_is_replaced_only_after_it_has_been_saved),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

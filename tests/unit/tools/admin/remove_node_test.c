@@ -48,10 +48,10 @@ static void test_fence_devices_lose_the_node(void **state)
 static void test_everything_else_remains(void **state)
 {
         check("# node b {}\ngroup b { nodes = {a, bb} preference = {2, 1} with = {b, c} x b { nodes = {a, b} } }\n",
-              false, NULL);
-        check("group g { nodes = b }\ngroup h { nodes = {b} }\n", false, NULL);
-        check("node b { \"", false, NULL);
-        check("", false, NULL);
+              false, nullptr);
+        check("group g { nodes = b }\ngroup h { nodes = {b} }\n", false, nullptr);
+        check("node b { \"", false, nullptr);
+        check("", false, nullptr);
 }
 
 int main(void)
@@ -63,5 +63,5 @@ int main(void)
                 cmocka_unit_test(test_everything_else_remains),
         };
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -20,7 +20,7 @@ static json_t *sample;
 static int start(void **state)
 {
         text_copy(options.state_dir, PATH_SIZE, "/tmp/haven-versions-[1]-XXXXXX");
-        sample = json_load_file(SAMPLES "/version-1.json", 0, NULL);
+        sample = json_load_file(SAMPLES "/version-1.json", 0, nullptr);
         if (!sample || !mkdtemp(options.state_dir))
                 return -1;
         text_copy(options.run_dir, PATH_SIZE, options.state_dir);
@@ -40,7 +40,7 @@ static int stop(void **state)
 
 static void test_the_recorded_directories_of_a_file_are_created(void **state)
 {
-        json_auto_t *file = json_load_file(SAMPLES "/file-with-parents.json", 0, NULL);
+        json_auto_t *file = json_load_file(SAMPLES "/file-with-parents.json", 0, nullptr);
         struct stat st;
 
         file_access_create_parents(PATH_FORMAT("%s%s", options.state_dir, json_get_string(file, "name")),
@@ -80,11 +80,11 @@ static void test_versions_are_totally_ordered(void **state)
                            " {\"term\": 2, \"number\": 10, \"id\": \"b\", \"state\": \"unconfirmed\"},"
                            " {\"term\": 2, \"number\": 10, \"id\": \"b\", \"state\": \"reverted\"},"
                            " {\"term\": 2, \"number\": 10, \"id\": \"b\", \"state\": \"confirmed\"}]",
-                           0, NULL);
+                           0, nullptr);
 
         assert_non_null(ascending);
         for (size_t i = 0; i < json_array_size(ascending); i++) {
-                assert_true(admin_compare_versions(NULL, json_array_get(ascending, i)) < 0);
+                assert_true(admin_compare_versions(nullptr, json_array_get(ascending, i)) < 0);
                 for (size_t k = 0; k < json_array_size(ascending); k++) {
                         int order = admin_compare_versions(json_array_get(ascending, i),
                                                            json_array_get(ascending, k));
@@ -133,7 +133,7 @@ static void test_secrets_are_masked_in_any_text(void **state)
                 "cluster lab { }\nnode alpha { address = {10.0.0.1} }\n"
                 "group web { nodes = {alpha} address 10.0.0.9/24 { }\n"
                 "  check http { url = \"http://monitor:hunter2-horse@%h/health?key=t0ken\" } }\n",
-                "haven.conf", on_error, NULL);
+                "haven.conf", on_error, nullptr);
         json_t *words = mask_collect_secret_words(c);
         char *masked = mask_secrets_in_text(words, "alpha: /health refused 'hunter2-horse'\\nt0ken horseman");
 
@@ -154,5 +154,5 @@ int main(void)
                                                 start, stop),
                 cmocka_unit_test(test_secrets_are_masked_in_any_text)};
 
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -117,7 +117,7 @@ static void fuzz(const char *const *names, void (*reader)(struct import *, int, 
 {
         char directory[] = "/tmp/haven-import-XXXXXX", path[64], other[64], *text = malloc(TEXT_MAX);
         const char *rounds = getenv("FUZZ_ROUNDS"), *seed = getenv("FUZZ_SEED");
-        uint64_t begun = seed ? strtoull(seed, NULL, 0) : 1;
+        uint64_t begun = seed ? strtoull(seed, nullptr, 0) : 1;
         FILE *nowhere = fopen("/dev/null", "we");
 
         assert_non_null(mkdtemp(directory));
@@ -154,8 +154,8 @@ static void fuzz(const char *const *names, void (*reader)(struct import *, int, 
 
 static void test_keepalived(void **unused)
 {
-        static const char *const names[] = {"keepalived-1.conf", NULL};
-        fuzz(names, import_keepalived, NULL);
+        static const char *const names[] = {"keepalived-1.conf", nullptr};
+        fuzz(names, import_keepalived, nullptr);
 }
 
 static void test_heartbeat(void **unused)
@@ -166,20 +166,20 @@ static void test_heartbeat(void **unused)
 
 static void test_mon(void **unused)
 {
-        static const char *const names[] = {"mon.cf", NULL};
-        fuzz(names, import_mon, NULL);
+        static const char *const names[] = {"mon.cf", nullptr};
+        fuzz(names, import_mon, nullptr);
 }
 
 static void test_ldirectord(void **unused)
 {
-        static const char *const names[] = {"ldirectord.cf", NULL};
-        fuzz(names, import_ldirectord, NULL);
+        static const char *const names[] = {"ldirectord.cf", nullptr};
+        fuzz(names, import_ldirectord, nullptr);
 }
 
 static void test_pacemaker(void **unused)
 {
         static const char *const names[] = {"cib.xml", "crm.conf"};
-        fuzz(names, import_pacemaker, NULL);
+        fuzz(names, import_pacemaker, nullptr);
 }
 
 static void read_corosync(struct import *im, int count, char *const *word)
@@ -192,8 +192,8 @@ static void read_corosync(struct import *im, int count, char *const *word)
 
 static void test_corosync(void **unused)
 {
-        static const char *const names[] = {"corosync.conf", NULL};
-        fuzz(names, read_corosync, NULL);
+        static const char *const names[] = {"corosync.conf", nullptr};
+        fuzz(names, read_corosync, nullptr);
 }
 
 int main(void)
@@ -203,5 +203,5 @@ int main(void)
                 cmocka_unit_test(test_mon),        cmocka_unit_test(test_ldirectord),
                 cmocka_unit_test(test_pacemaker),  cmocka_unit_test(test_corosync),
         };
-        return cmocka_run_group_tests(tests, NULL, NULL);
+        return cmocka_run_group_tests(tests, nullptr, nullptr);
 }

@@ -201,7 +201,7 @@ static void evaluate_exit_status(struct probe *p, int status, struct probe_resul
                 result->detail = result->reason == REASON_COMMAND_FAILED ? WEXITSTATUS(status) : 0;
         }
         set_message_from_output(p, result);
-        if (p->history != NULL)
+        if (p->history != nullptr)
                 command_history_add(p->history, c, result->reason == REASON_OK, result->message,
                                     p->stdout_stream.text);
 }
@@ -281,7 +281,7 @@ static void on_output(uv_poll_t *poll, int status, int events)
  * interpreter is missing. The errno alone is misleading in both cases. */
 static void explain_exec_failure(const struct probe *p, struct probe_result *result)
 {
-        char **argv = p->check->type == CHECK_COMMAND ? p->check->command.argv : NULL;
+        char **argv = p->check->type == CHECK_COMMAND ? p->check->command.argv : nullptr;
 
         if (result->detail == ENOEXEC)
                 probe_set_message(result, "the script has no interpreter line such as #!/bin/sh");
@@ -343,7 +343,7 @@ static void abort_probe(struct probe *p, struct probe_result *ret_result)
                              : is_sql_helper_connected(p) ? REASON_RESPONSE_TIMEOUT
                                                           : REASON_CONNECT_TIMEOUT;
         set_message_from_output(p, ret_result);
-        if (p->history != NULL)
+        if (p->history != nullptr)
                 command_history_add(p->history, p->check, false, ret_result->message, p->stdout_stream.text);
         probe_free(p);
 }
@@ -380,7 +380,7 @@ static int open_command_fds(const struct probe *p, int theirs[static COMMAND_FD_
                             int ours[static COMMAND_FD_COUNT])
 {
         /* For a command in the style of mon(8), merge standard error into standard output, as mon does. */
-        bool joined = p->history != NULL;
+        bool joined = p->history != nullptr;
         int two[2];
 
         for (size_t i = 0; i < COMMAND_FD_COUNT; i++)
@@ -459,7 +459,7 @@ static int start_probe(void *shared, const struct probe_context *context, const 
         if (context->command_host_fd < 0)
                 return context->command_host_fd;
         p = calloc(1, sizeof(*p));
-        if (p == NULL)
+        if (p == nullptr)
                 return -ENOMEM;
         p->check = check;
         p->user_lookup_pending = checker_needs_user_switch(check);

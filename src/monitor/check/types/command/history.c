@@ -37,7 +37,7 @@ static struct history_entry *find_entry(const struct command_history *history,
         struct history_entry key = {.check = check};
         struct history_entry **at = tfind(&key, &history->tree, compare_by_check);
 
-        return at == NULL ? NULL : *at;
+        return at == nullptr ? nullptr : *at;
 }
 
 static void entry_free(void *entry)
@@ -52,7 +52,7 @@ static void entry_free(void *entry)
 int command_history_new(const struct probe_context *context, void **ret_shared)
 {
         *ret_shared = calloc(1, sizeof(struct command_history));
-        return *ret_shared == NULL ? -ENOMEM : 0;
+        return *ret_shared == nullptr ? -ENOMEM : 0;
 }
 
 void command_history_free(void *shared)
@@ -68,15 +68,15 @@ static struct history_entry *find_or_add_entry(struct command_history *history,
 {
         struct history_entry *e = find_entry(history, check);
 
-        if (e != NULL)
+        if (e != nullptr)
                 return e;
         e = calloc(1, sizeof(*e));
-        if (e == NULL)
-                return NULL;
+        if (e == nullptr)
+                return nullptr;
         e->check = check;
-        if (tsearch(e, &history->tree, compare_by_check) == NULL) {
+        if (tsearch(e, &history->tree, compare_by_check) == nullptr) {
                 free(e);
-                return NULL;
+                return nullptr;
         }
         return e;
 }
@@ -85,9 +85,9 @@ void command_history_add(struct command_history *history, const struct config_ch
                          const char *summary, const char *output)
 {
         struct history_entry *e = find_or_add_entry(history, check);
-        time_t now = time(NULL);
+        time_t now = time(nullptr);
 
-        if (e == NULL)
+        if (e == nullptr)
                 return;
         if (good && (!e->succeeded || e->first_success == 0))
                 e->first_success = now;
@@ -98,7 +98,7 @@ void command_history_add(struct command_history *history, const struct config_ch
         free(e->summary);
         free(e->output);
         e->summary = strdup(summary);
-        e->output = output == NULL ? NULL : strndup(output, OUTPUT_MAX);
+        e->output = output == nullptr ? nullptr : strndup(output, OUTPUT_MAX);
 }
 
 const char *command_history_env_var(const struct command_history *history, const struct config_check *check,
@@ -108,7 +108,7 @@ const char *command_history_env_var(const struct command_history *history, const
         static char text[OUTPUT_MAX + 64];
         const struct history_entry *e = find_entry(history, check);
 
-        if (e == NULL)
+        if (e == nullptr)
                 e = &nothing;
         switch (i) {
         case 0: snprintf(text, sizeof(text), "MON_LAST_SUMMARY=%s", e->summary ? e->summary : ""); break;
@@ -117,7 +117,7 @@ const char *command_history_env_var(const struct command_history *history, const
         case 3: snprintf(text, sizeof(text), "MON_FIRST_FAILURE=%lld", (long long)e->first_failure); break;
         case 4: snprintf(text, sizeof(text), "MON_LAST_SUCCESS=%lld", (long long)e->last_success); break;
         case 5: snprintf(text, sizeof(text), "MON_FIRST_SUCCESS=%lld", (long long)e->first_success); break;
-        default: return NULL;
+        default: return nullptr;
         }
         return text;
 }
@@ -127,7 +127,7 @@ void command_history_remove(void *shared, const struct config_check *check)
         struct command_history *history = shared;
         struct history_entry *e = find_entry(history, check);
 
-        if (e == NULL)
+        if (e == nullptr)
                 return;
         tdelete(e, &history->tree, compare_by_check);
         entry_free(e);

@@ -32,11 +32,11 @@ static void append_mon_environment(struct command_request_buffer *r, const struc
         append_string(r, &r->header.env_count, "MON_CFBASEDIR=/etc/mon");
         append_string(r, &r->header.env_count, "MON_DESCRIPTION=");
         append_string(r, &r->header.env_count, "MON_DEPEND_STATUS=");
-        snprintf(text, sizeof(text), "MON_GROUP=%s", command->hosts == NULL ? "" : command->hosts[0]);
+        snprintf(text, sizeof(text), "MON_GROUP=%s", command->hosts == nullptr ? "" : command->hosts[0]);
         append_string(r, &r->header.env_count, text);
         snprintf(text, sizeof(text), "MON_SERVICE=%.*s", (int)strcspn(program, "."), program);
         append_string(r, &r->header.env_count, text);
-        for (size_t i = 0; command_history_env_var(history, c, i) != NULL; i++)
+        for (size_t i = 0; command_history_env_var(history, c, i) != nullptr; i++)
                 append_string(r, &r->header.env_count, command_history_env_var(history, c, i));
 }
 
@@ -44,7 +44,7 @@ static bool is_variable_configured(const struct check_command *command, const ch
 {
         size_t n = strcspn(setting, "=") + 1;
 
-        for (char **e = command->environment; e != NULL && *e != NULL; e++)
+        for (char **e = command->environment; e != nullptr && *e != nullptr; e++)
                 if (strncmp(*e, setting, n) == 0)
                         return true;
         return false;
@@ -77,11 +77,11 @@ static void append_user_command(struct command_request_buffer *r, const struct c
         const struct check_command *command = &c->command;
         size_t settings;
 
-        if (command->user != NULL)
+        if (command->user != nullptr)
                 append_string(r, &r->header.user_count, command->user);
-        for (char **a = command->argv; *a != NULL; a++)
+        for (char **a = command->argv; *a != nullptr; a++)
                 append_string(r, &r->header.argument_count, *a);
-        for (char **h = command->hosts; h != NULL && *h != NULL; h++)
+        for (char **h = command->hosts; h != nullptr && *h != nullptr; h++)
                 append_string(r, &r->header.argument_count, *h);
         settings = r->used;
         append_string(r, &r->header.env_count, CHILD_PATH_VARIABLE);
@@ -91,7 +91,7 @@ static void append_user_command(struct command_request_buffer *r, const struct c
         if (r->used > sizeof(r->bytes))
                 return;
         drop_overridden_variables(r, command, settings);
-        for (char **e = command->environment; e != NULL && *e != NULL; e++)
+        for (char **e = command->environment; e != nullptr && *e != nullptr; e++)
                 append_string(r, &r->header.env_count, *e);
 }
 
@@ -135,7 +135,7 @@ static void append_local_check_command(struct command_request_buffer *r, const c
         snprintf(program, sizeof(program), "%s/haven-look", directory);
         append_string(r, &r->header.argument_count, program);
         append_string(r, &r->header.argument_count, config_check_type_name(c->type));
-        append_string(r, &r->header.argument_count, of == NULL ? "/" : of);
+        append_string(r, &r->header.argument_count, of == nullptr ? "/" : of);
         for (size_t i = 0; i < 3; i++) {
                 snprintf(number, sizeof(number), "%lld", numbers[i]);
                 append_string(r, &r->header.argument_count, number);
@@ -147,7 +147,7 @@ static void append_name_value(struct command_request_buffer *r, const char *name
 {
         char text[640]; /* Large enough for the SQL query, which has at most 511 characters. */
 
-        if (value == NULL)
+        if (value == nullptr)
                 return;
         snprintf(text, sizeof(text), "%s=%s", name, value);
         append_string(r, &r->header.env_count, text);
@@ -175,16 +175,16 @@ void command_build_sql_settings(const struct config_check *c, struct command_req
         snprintf(port, sizeof(port), "%u", c->port);
         append_name_value(r, "address", ip_format(&c->ip, address));
         append_name_value(r, "port", port);
-        append_name_value(r, "source", c->source.family == 0 ? NULL : ip_format(&c->source, address));
+        append_name_value(r, "source", c->source.family == 0 ? nullptr : ip_format(&c->source, address));
         append_name_value(r, "user", c->sql.user);
         append_name_value(r, "password", c->sql.password);
         append_name_value(r, "password-file", c->sql.password_file);
         append_name_value(r, "database", c->sql.database);
-        append_name_value(r, "tls", c->sql.tls == LOGIN_TLS_NONE ? NULL : "yes");
+        append_name_value(r, "tls", c->sql.tls == LOGIN_TLS_NONE ? nullptr : "yes");
         append_name_value(r, "verify",
-                          !c->sql.verify    ? NULL
-                          : c->host != NULL ? c->host
-                                            : ip_format(&c->ip, address));
+                          !c->sql.verify       ? nullptr
+                          : c->host != nullptr ? c->host
+                                               : ip_format(&c->ip, address));
         append_name_value(r, "ca", c->sql.ca);
         append_name_value(r, "query", c->sql.query);
         append_name_value(r, "expect", c->sql.expect);

@@ -40,12 +40,12 @@ struct transfer_socket {
 
 static void detach_transfer(struct probe_curl_loop *c, CURL *easy)
 {
-        struct transfer *t = NULL;
+        struct transfer *t = nullptr;
 
         curl_easy_getinfo(easy, CURLINFO_PRIVATE, (char **)&t);
-        if (t == NULL)
+        if (t == nullptr)
                 return;
-        curl_easy_setopt(easy, CURLOPT_PRIVATE, (void *)NULL);
+        curl_easy_setopt(easy, CURLOPT_PRIVATE, (void *)nullptr);
         curl_multi_remove_handle(c->multi, easy);
         free(t);
 }
@@ -55,10 +55,10 @@ static void handle_finished_transfers(struct probe_curl_loop *c)
         CURLMsg *message;
         int left;
 
-        while ((message = curl_multi_info_read(c->multi, &left)) != NULL) {
+        while ((message = curl_multi_info_read(c->multi, &left)) != nullptr) {
                 CURL *easy = message->easy_handle;
                 CURLcode code = message->data.result;
-                struct transfer *t = NULL;
+                struct transfer *t = nullptr;
 
                 if (message->msg != CURLMSG_DONE)
                         continue;
@@ -116,21 +116,21 @@ static int on_curl_socket(CURL *easy, curl_socket_t fd, int what, void *user, vo
 {
         struct probe_curl_loop *c = user;
         struct transfer_socket *s = socket_user;
-        struct transfer *t = NULL;
+        struct transfer *t = nullptr;
 
         curl_easy_getinfo(easy, CURLINFO_PRIVATE, (char **)&t);
-        if (t != NULL && what != CURL_POLL_REMOVE)
+        if (t != nullptr && what != CURL_POLL_REMOVE)
                 t->fd = fd;
         if (what == CURL_POLL_REMOVE) {
-                if (s == NULL)
+                if (s == nullptr)
                         return 0;
                 uv_close((uv_handle_t *)&s->poll, loop_free_handle_data);
-                curl_multi_assign(c->multi, fd, NULL);
+                curl_multi_assign(c->multi, fd, nullptr);
                 return 0;
         }
-        if (s == NULL) {
+        if (s == nullptr) {
                 s = calloc(1, sizeof(*s));
-                if (s == NULL)
+                if (s == nullptr)
                         return -1;
                 s->owner = c;
                 s->fd = fd;
@@ -152,9 +152,9 @@ int probe_curl_open(const struct probe_context *context, void **ret_shared)
 {
         struct probe_curl_loop *c = calloc(1, sizeof(*c));
 
-        if (c != NULL && curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK)
+        if (c != nullptr && curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK)
                 c->multi = curl_multi_init();
-        if (c == NULL || c->multi == NULL) {
+        if (c == nullptr || c->multi == nullptr) {
                 free(c);
                 return -ENOMEM;
         }
@@ -186,8 +186,8 @@ CURL *probe_curl_acquire_handle(struct probe_curl_loop *c)
 {
         CURL *e = c->idle_count > 0 ? c->idle_handle[--c->idle_count] : curl_easy_init();
 
-        if (e == NULL)
-                return NULL;
+        if (e == nullptr)
+                return nullptr;
         curl_easy_setopt(e, CURLOPT_PROXY, "");
         curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
         curl_easy_setopt(e, CURLOPT_FOLLOWLOCATION, 0L);
@@ -207,7 +207,7 @@ int probe_curl_start_transfer(struct probe_curl_loop *c, CURL *easy, probe_curl_
 {
         struct transfer *t = calloc(1, sizeof(*t));
 
-        if (t == NULL)
+        if (t == nullptr)
                 return -ENOMEM;
         t->on_done = on_done;
         t->user = user;
@@ -215,14 +215,14 @@ int probe_curl_start_transfer(struct probe_curl_loop *c, CURL *easy, probe_curl_
         curl_easy_setopt(easy, CURLOPT_PRIVATE, t);
         if (curl_multi_add_handle(c->multi, easy) == CURLM_OK)
                 return 0;
-        curl_easy_setopt(easy, CURLOPT_PRIVATE, (void *)NULL);
+        curl_easy_setopt(easy, CURLOPT_PRIVATE, (void *)nullptr);
         free(t);
         return -ENOMEM;
 }
 
 void probe_curl_destroy_handle(struct probe_curl_loop *c, CURL *easy)
 {
-        if (easy == NULL)
+        if (easy == nullptr)
                 return;
         detach_transfer(c, easy);
         curl_easy_cleanup(easy);
@@ -240,7 +240,7 @@ static bool handles_are_reusable(void)
 
 void probe_curl_release_handle(struct probe_curl_loop *c, CURL *easy)
 {
-        if (easy == NULL || c->idle_count == IDLE_HANDLES_MAX || !handles_are_reusable()) {
+        if (easy == nullptr || c->idle_count == IDLE_HANDLES_MAX || !handles_are_reusable()) {
                 probe_curl_destroy_handle(c, easy);
                 return;
         }
@@ -257,7 +257,7 @@ static int on_new_socket(void *source, curl_socket_t fd, curlsocktype purpose)
 struct curl_slist *probe_curl_set_addresses(CURL *easy, const struct ip *source, const struct ip *to)
 {
         char text[IP_TEXT_SIZE + 16], ip[IP_TEXT_SIZE];
-        struct curl_slist *list = NULL;
+        struct curl_slist *list = nullptr;
 
         if (source->family != 0) {
                 snprintf(text, sizeof(text), "host!%s", ip_format(source, ip));
@@ -267,7 +267,7 @@ struct curl_slist *probe_curl_set_addresses(CURL *easy, const struct ip *source,
         }
         if (to->family != 0) {
                 snprintf(text, sizeof(text), to->family == AF_INET6 ? "::[%s]:" : "::%s:", ip_format(to, ip));
-                list = curl_slist_append(NULL, text);
+                list = curl_slist_append(nullptr, text);
                 curl_easy_setopt(easy, CURLOPT_CONNECT_TO, list);
         }
         return list;
@@ -277,7 +277,7 @@ void probe_curl_set_tls_verify(CURL *easy, bool verify, const char *ca)
 {
         curl_easy_setopt(easy, CURLOPT_SSL_VERIFYPEER, verify ? 1L : 0L);
         curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, verify ? 2L : 0L);
-        if (ca == NULL)
+        if (ca == nullptr)
                 return;
         curl_easy_setopt(easy, CURLOPT_CAINFO, ca);
         /* Disable libcurl's cache of the CA file. With the cache, a change to the file would take effect only
@@ -344,25 +344,25 @@ void probe_curl_convert_result(CURL *easy, CURLcode code, const char *error_text
 static time_t get_certificate_expiry(CURL *easy)
 {
         static const char name[] = "Expire date:";
-        struct curl_certinfo *shown = NULL;
+        struct curl_certinfo *shown = nullptr;
 
-        if (curl_easy_getinfo(easy, CURLINFO_CERTINFO, &shown) != CURLE_OK || shown == NULL ||
+        if (curl_easy_getinfo(easy, CURLINFO_CERTINFO, &shown) != CURLE_OK || shown == nullptr ||
             shown->num_of_certs == 0)
                 return -1;
-        for (const struct curl_slist *line = shown->certinfo[0]; line != NULL; line = line->next)
+        for (const struct curl_slist *line = shown->certinfo[0]; line != nullptr; line = line->next)
                 if (text_starts_with(line->data, name))
-                        return curl_getdate(line->data + strlen(name), NULL);
+                        return curl_getdate(line->data + strlen(name), nullptr);
         return -1;
 }
 
 void probe_curl_check_cert_expiry(CURL *easy, int days, struct probe_result *ret_result)
 {
         time_t end = get_certificate_expiry(easy);
-        int left = (int)((end - time(NULL)) / 86400);
+        int left = (int)((end - time(nullptr)) / 86400);
         struct tm tm;
         char date[16];
 
-        if (end == -1 || end < time(NULL)) {
+        if (end == -1 || end < time(nullptr)) {
                 ret_result->reason = REASON_CERTIFICATE;
                 if (end == -1)
                         probe_set_message(ret_result, "the server sent no certificate");
@@ -387,10 +387,10 @@ static bool is_connected(CURL *easy)
 {
         struct sockaddr_storage peer;
         socklen_t size = sizeof(peer);
-        struct transfer *t = NULL;
+        struct transfer *t = nullptr;
 
         curl_easy_getinfo(easy, CURLINFO_PRIVATE, (char **)&t);
-        return t != NULL && t->fd != -1 && getpeername(t->fd, (struct sockaddr *)&peer, &size) == 0;
+        return t != nullptr && t->fd != -1 && getpeername(t->fd, (struct sockaddr *)&peer, &size) == 0;
 }
 
 enum probe_reason probe_curl_timeout_reason(CURL *easy)

@@ -23,7 +23,8 @@ void probe_curl_close(void *shared);
 CURL *probe_curl_acquire_handle(struct probe_curl_loop *c);
 /* Starts the transfer. `on_done` is called once from the event loop, unless the handle is released or
  * destroyed before the transfer ends. Returns 0 or a negative errno. */
-[[nodiscard]] int probe_curl_start_transfer(struct probe_curl_loop *c, CURL *easy, probe_curl_done_fn *on_done, void *user);
+[[nodiscard]] int probe_curl_start_transfer(struct probe_curl_loop *c, CURL *easy,
+                                            probe_curl_done_fn *on_done, void *user);
 /* Lets all transfers make progress even though no socket is ready. */
 void probe_curl_perform(struct probe_curl_loop *c);
 /* Returns the handle to the pool, and aborts its transfer if one is in progress. */

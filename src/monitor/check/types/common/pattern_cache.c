@@ -28,9 +28,9 @@ static locale_t utf8_locale; /* 0 if not created yet or not available. */
 
 static void free_compiled_pattern(struct compiled_pattern *c)
 {
-        if (c->text == NULL)
+        if (c->text == nullptr)
                 return;
-        if (c->perl != NULL)
+        if (c->perl != nullptr)
                 perl_regex_free(c->perl);
         else
                 regfree(&c->byte_regex);
@@ -48,23 +48,23 @@ static struct compiled_pattern *find_or_compile_pattern(const char *text)
         char why[160];
 
         for (size_t i = 0; i < PATTERNS_MAX; i++) {
-                if (pattern_cache[i].text != NULL && strcmp(pattern_cache[i].text, text) == 0)
+                if (pattern_cache[i].text != nullptr && strcmp(pattern_cache[i].text, text) == 0)
                         return &pattern_cache[i];
                 if (pattern_cache[i].last_used < oldest->last_used)
                         oldest = &pattern_cache[i];
         }
         free_compiled_pattern(oldest);
         oldest->text = strdup(text);
-        if (oldest->text == NULL)
-                return NULL;
+        if (oldest->text == nullptr)
+                return nullptr;
         if (perl_regex_has_prefix(text))
                 oldest->perl = perl_regex_compile(text, why, sizeof(why));
-        if (perl_regex_has_prefix(text) ? oldest->perl != NULL
+        if (perl_regex_has_prefix(text) ? oldest->perl != nullptr
                                         : regcomp(&oldest->byte_regex, text, REGCOMP_FLAGS) == 0)
                 return oldest;
         free(oldest->text);
-        oldest->text = NULL;
-        return NULL;
+        oldest->text = nullptr;
+        return nullptr;
 }
 
 static bool match_regex(const regex_t *regex, const char *text, size_t n)
@@ -121,17 +121,17 @@ bool pattern_matches(const char *pattern, const char *bytes, size_t n)
         bool matches;
         char *text;
 
-        if (c == NULL)
+        if (c == nullptr)
                 return false;
         c->last_used = ++lru_clock;
-        if (c->perl != NULL)
+        if (c->perl != nullptr)
                 return perl_regex_matches(c->perl, bytes, n);
         if (match_regex(&c->byte_regex, bytes, n))
                 return true;
         if (is_ascii_without_crlf(bytes, n))
                 return false;
         text = malloc(n + 1);
-        if (text == NULL)
+        if (text == nullptr)
                 return false;
         matches = match_as_utf8(c, text, convert_crlf_to_lf(text, bytes, n));
         free(text);

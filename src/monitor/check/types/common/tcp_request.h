@@ -16,7 +16,7 @@ struct tcp_request {
 /* Polls `fd`, a connecting socket or a negative errno, and takes ownership of it. The caller has set
  * `poller`, `on_done` and `user`. Returns 0, or frees the enclosing probe and returns a negative errno. */
 [[nodiscard]] int tcp_request_start(struct tcp_request *request, int fd, poller_ready_fn *on_ready,
-                      struct probe **ret_probe);
+                                    struct probe **ret_probe);
 /* Sends the request. Call this from the first call of `on_ready`. The request must be small enough to fit
  * into the buffer of a new socket. Returns false if the connection has failed; the probe has then been ended
  * and freed. */

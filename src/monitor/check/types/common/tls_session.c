@@ -61,7 +61,7 @@ static void check_certificate_validity(const struct probe *p, X509 *certificate,
                 probe_set_message(result, "it is not valid yet");
                 return;
         }
-        if (ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(certificate)) != 1) {
+        if (ASN1_TIME_diff(&days, &seconds, nullptr, X509_get0_notAfter(certificate)) != 1) {
                 probe_set_message(result, "its expiry date cannot be read");
                 return;
         }
@@ -91,7 +91,7 @@ void tls_session_check_certificate(const struct probe *p, int days, bool verify,
         X509 *certificate = SSL_get1_peer_certificate(p->ssl);
 
         result->reason = REASON_CERTIFICATE;
-        if (certificate == NULL)
+        if (certificate == nullptr)
                 probe_set_message(result, "the server sent no certificate");
         else
                 check_certificate_validity(p, certificate, days, verify, result);
@@ -151,13 +151,13 @@ static void on_handshake_socket_ready(uv_poll_t *poll, int status, int events)
  * certificate must match the IP address. */
 static bool create_ssl_object(struct probe *p, SSL_CTX *context, const char *wanted)
 {
-        const char *name = wanted != NULL ? wanted : p->check->host;
+        const char *name = wanted != nullptr ? wanted : p->check->host;
         char ip[IP_TEXT_SIZE];
 
         p->ssl = SSL_new(context);
-        if (p->ssl == NULL || SSL_set_fd(p->ssl, p->fd) != 1)
+        if (p->ssl == nullptr || SSL_set_fd(p->ssl, p->fd) != 1)
                 return false;
-        if (name != NULL)
+        if (name != nullptr)
                 return SSL_set_tlsext_host_name(p->ssl, name) == 1 && SSL_set1_host(p->ssl, name) == 1;
         return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(p->ssl), ip_format(&p->check->ip, ip)) == 1;
 }
@@ -169,12 +169,12 @@ static int load_ca_file(struct probe *p, const char *ca)
         X509_STORE *store;
         bool good;
 
-        if (ca == NULL)
+        if (ca == nullptr)
                 return 0;
         if (access(ca, R_OK) == -1)
                 return -errno;
         store = X509_STORE_new();
-        good = store != NULL && X509_STORE_load_file(store, ca) == 1;
+        good = store != nullptr && X509_STORE_load_file(store, ca) == 1;
         ERR_clear_error();
         if (good)
                 good = SSL_set1_verify_cert_store(p->ssl, store) == 1;
@@ -185,9 +185,9 @@ static int load_ca_file(struct probe *p, const char *ca)
 /* Loads the client certificate, if one is configured. Returns 0 or a negative errno. */
 static int load_client_certificate(struct probe *p, const struct tls_session_options *options)
 {
-        const char *key = options->key != NULL ? options->key : options->certificate;
+        const char *key = options->key != nullptr ? options->key : options->certificate;
 
-        if (options->certificate == NULL)
+        if (options->certificate == nullptr)
                 return 0;
         if (access(options->certificate, R_OK) == -1 || access(key, R_OK) == -1)
                 return -errno;
@@ -205,7 +205,7 @@ int tls_session_start(SSL_CTX *context, const struct probe_context *probe_contex
         struct probe *p = calloc(1, sizeof(*p));
         int r;
 
-        if (p == NULL)
+        if (p == nullptr)
                 return -ENOMEM;
         p->check = check;
         p->on_handshake = on_session;
@@ -239,10 +239,10 @@ int tls_session_create_context(const struct probe_context *probe_context, void *
 {
         SSL_CTX *context = SSL_CTX_new(TLS_client_method());
 
-        if (context == NULL)
+        if (context == nullptr)
                 return -ENOMEM;
         SSL_CTX_set_default_verify_paths(context);
-        SSL_CTX_set_verify(context, SSL_VERIFY_NONE, NULL);
+        SSL_CTX_set_verify(context, SSL_VERIFY_NONE, nullptr);
         SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
         *ret_shared = context;
         return 0;

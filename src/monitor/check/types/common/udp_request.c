@@ -119,11 +119,11 @@ int udp_request_new(uv_loop_t *loop, const struct udp_request_setup *setup, stru
         struct udp_request *request = calloc(1, sizeof(*request));
         int r;
 
-        if (request == NULL)
+        if (request == nullptr)
                 return -ENOMEM;
         request->setup = *setup;
         request->timer = loop_timer_new(loop, on_send_timer, request);
-        request->fd = request->timer == NULL ? -ENOMEM : open_connected_socket(setup->check);
+        request->fd = request->timer == nullptr ? -ENOMEM : open_connected_socket(setup->check);
         r = request->fd < 0 ? request->fd : uv_poll_init(loop, &request->poll, request->fd);
         if (r != 0) {
                 loop_timer_free(request->timer);

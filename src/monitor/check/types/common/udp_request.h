@@ -24,9 +24,11 @@ struct udp_request_setup {
 };
 
 /* Creates the socket without sending anything. Returns 0 or a negative errno. */
-[[nodiscard]] int udp_request_new(uv_loop_t *loop, const struct udp_request_setup *setup, struct udp_request **ret_request);
+[[nodiscard]] int udp_request_new(uv_loop_t *loop, const struct udp_request_setup *setup,
+                                  struct udp_request **ret_request);
 /* Gets the local address and port of the socket. Returns 0 or a negative errno. */
-[[nodiscard]] int udp_request_local_address(const struct udp_request *request, struct ip *ret_ip, uint16_t *ret_port);
+[[nodiscard]] int udp_request_local_address(const struct udp_request *request, struct ip *ret_ip,
+                                            uint16_t *ret_port);
 /* Copies the request and starts sending it. */
 void udp_request_send(struct udp_request *request, const void *bytes, size_t n);
 /* Cancels the request without calling `on_done`. */

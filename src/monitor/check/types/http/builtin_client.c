@@ -43,8 +43,8 @@ static bool is_check_supported(const struct config_check *check)
         const struct check_http *h = &check->http;
         struct http_url url;
 
-        return h->version == HTTP_VERSION_1_1 && h->method != METHOD_POST && h->body == NULL &&
-               h->digest == NULL && !h->proxy_protocol && check->socket == NULL &&
+        return h->version == HTTP_VERSION_1_1 && h->method != METHOD_POST && h->body == nullptr &&
+               h->digest == nullptr && !h->proxy_protocol && check->socket == nullptr &&
                http_url_parse(h->url, &url) && (check->ip.family != 0 || url.ip.family != 0);
 }
 
@@ -55,7 +55,7 @@ static bool is_header_configured(const struct check_http *check, const char *nam
 {
         size_t n = strlen(name);
 
-        for (char **h = check->header; h != NULL && *h != NULL; h++)
+        for (char **h = check->header; h != nullptr && *h != nullptr; h++)
                 if (strncasecmp(*h, name, n) == 0 && (*h)[n] == ':')
                         return true;
         return false;
@@ -70,7 +70,7 @@ static size_t format_http_request(const struct check_http *check, const struct h
 
         n = (size_t)snprintf(request, REQUEST_BUFFER_BYTES, "%s %s%.*s HTTP/1.1\r\n", methods[check->method],
                              *url->target == '/' ? "" : "/", url->target_size, url->target);
-        if (check->host != NULL)
+        if (check->host != nullptr)
                 n += (size_t)snprintf(request + n, REQUEST_BUFFER_BYTES - n, "Host: %s\r\n", check->host);
         else if (!is_header_configured(check, "Host"))
                 n += (size_t)snprintf(request + n, REQUEST_BUFFER_BYTES - n, "Host: %.*s\r\n",
@@ -81,7 +81,7 @@ static size_t format_http_request(const struct check_http *check, const struct h
                 n += (size_t)snprintf(request + n, REQUEST_BUFFER_BYTES - n, "Accept: */*\r\n");
         if (!is_header_configured(check, "Connection"))
                 n += (size_t)snprintf(request + n, REQUEST_BUFFER_BYTES - n, "Connection: close\r\n");
-        for (char **h = check->header; h != NULL && *h != NULL && n < REQUEST_BUFFER_BYTES; h++)
+        for (char **h = check->header; h != nullptr && *h != nullptr && n < REQUEST_BUFFER_BYTES; h++)
                 n += (size_t)snprintf(request + n, REQUEST_BUFFER_BYTES - n, "%s\r\n", *h);
         if (n < REQUEST_BUFFER_BYTES)
                 n += (size_t)snprintf(request + n, REQUEST_BUFFER_BYTES - n, "\r\n");
@@ -97,7 +97,7 @@ static bool append_body(struct probe *p, struct http_bytes part)
         size_t before = p->body_bytes, capacity = HTTP_BODY_MAX - before;
         size_t take = part.size < capacity ? part.size : capacity;
 
-        if (p->check->expect != NULL) {
+        if (p->check->expect != nullptr) {
                 p->no_memory = !ARRAY_RESERVE(p->body, p->body_capacity, p->body_bytes + take + 1);
                 if (p->no_memory)
                         return true;
@@ -223,7 +223,7 @@ static int start_probe(void *shared, const struct probe_context *context, const 
         struct probe *p = calloc(1, sizeof(*p));
         int fd = -EINVAL;
 
-        if (p == NULL)
+        if (p == nullptr)
                 return -ENOMEM;
         p->connection = (struct tcp_request){.poller = context->poller, .on_done = on_done, .user = user};
         p->check = &check->http;

@@ -62,7 +62,7 @@ static int http_digest_begin(const char *expected, EVP_MD_CTX **ret_context)
 
         if (!context)
                 return -ENOMEM;
-        if (EVP_DigestInit_ex(context, strlen(expected) == MD5_DIGITS ? EVP_md5() : EVP_sha256(), NULL) !=
+        if (EVP_DigestInit_ex(context, strlen(expected) == MD5_DIGITS ? EVP_md5() : EVP_sha256(), nullptr) !=
             1) {
                 EVP_MD_CTX_free(context);
                 return -ENOTSUP;
@@ -98,7 +98,7 @@ static void check_response_against_settings(struct probe *p, struct probe_result
         curl_easy_getinfo(p->easy, CURLINFO_RESPONSE_CODE, &status);
         curl_easy_getinfo(p->easy, CURLINFO_HTTP_VERSION, &version);
         http_evaluate_response(p->check, (int)status, p->has_retry_after, p->body, p->body_bytes, result);
-        if (result->reason == REASON_OK && p->digest != NULL)
+        if (result->reason == REASON_OK && p->digest != nullptr)
                 http_digest_verify(p->digest, p->check->digest, result);
         if (result->reason == REASON_OK && p->check->version == HTTP_VERSION_2 &&
             version != CURL_HTTP_VERSION_2) {
@@ -130,7 +130,7 @@ static void on_transfer_done(void *user, CURL *easy, CURLcode code)
                 result.detail = ENOMEM;
         } else {
                 probe_curl_convert_result(easy, code, p->error, &result);
-                if (code == CURLE_COULDNT_CONNECT && p->socket != NULL && result.detail != 0)
+                if (code == CURLE_COULDNT_CONNECT && p->socket != nullptr && result.detail != 0)
                         probe_set_unix_error(&result, result.detail);
         }
         probe_free(p);
@@ -157,21 +157,21 @@ static size_t on_body(char *bytes, size_t size, size_t n, void *user)
         size_t before = p->body_bytes, capacity = HTTP_BODY_MAX - before;
         size_t take = n < capacity ? n : capacity;
 
-        if (p->digest != NULL && EVP_DigestUpdate(p->digest, bytes, n) != 1)
+        if (p->digest != nullptr && EVP_DigestUpdate(p->digest, bytes, n) != 1)
                 return 0;
-        if (p->check->expect != NULL) {
-                if (p->body == NULL)
+        if (p->check->expect != nullptr) {
+                if (p->body == nullptr)
                         p->body = malloc(HTTP_BODY_MAX + 1);
-                if (p->body == NULL)
+                if (p->body == nullptr)
                         return 0;
                 memcpy(p->body + p->body_bytes, bytes, take);
         }
         p->body_bytes += take;
-        if (p->body != NULL)
+        if (p->body != nullptr)
                 /* regexec(3) requires a terminating NUL, even with REG_STARTEND. */
                 p->body[p->body_bytes] = '\0';
         p->has_enough_body =
-                p->digest == NULL && http_has_enough_body(p->check, p->body, before, p->body_bytes);
+                p->digest == nullptr && http_has_enough_body(p->check, p->body, before, p->body_bytes);
         return p->has_enough_body ? 0 : n;
 }
 
@@ -179,7 +179,7 @@ static bool add_header(struct probe *p, const char *line)
 {
         struct curl_slist *list = curl_slist_append(p->headers, line);
 
-        if (list == NULL)
+        if (list == nullptr)
                 return false;
         p->headers = list;
         return true;
@@ -189,12 +189,12 @@ static bool set_headers(struct probe *p)
 {
         char host[160];
 
-        if (p->check->host != NULL) {
+        if (p->check->host != nullptr) {
                 snprintf(host, sizeof(host), "Host: %s", p->check->host);
                 if (!add_header(p, host))
                         return false;
         }
-        for (char **h = p->check->header; h != NULL && *h != NULL; h++)
+        for (char **h = p->check->header; h != nullptr && *h != nullptr; h++)
                 if (!add_header(p, *h))
                         return false;
         curl_easy_setopt(p->easy, CURLOPT_HTTPHEADER, p->headers);
@@ -227,17 +227,17 @@ static void set_curl_options(struct probe *p)
         curl_easy_setopt(e, CURLOPT_COOKIEFILE, "");
         curl_easy_setopt(e, CURLOPT_COOKIELIST, "ALL");
         curl_easy_setopt(e, CURLOPT_HTTP_VERSION, choose_http_version(p->check));
-        if (p->check->method == METHOD_POST || p->check->body != NULL)
-                curl_easy_setopt(e, CURLOPT_POSTFIELDS, p->check->body != NULL ? p->check->body : "");
+        if (p->check->method == METHOD_POST || p->check->body != nullptr)
+                curl_easy_setopt(e, CURLOPT_POSTFIELDS, p->check->body != nullptr ? p->check->body : "");
         else if (p->check->method == METHOD_HEAD)
                 curl_easy_setopt(e, CURLOPT_NOBODY, 1L);
         else if (p->check->method != METHOD_GET)
                 curl_easy_setopt(e, CURLOPT_CUSTOMREQUEST, methods[p->check->method]);
         probe_curl_set_tls_verify(e, p->check->verify, p->check->ca);
-        if (p->check->certificate != NULL) {
+        if (p->check->certificate != nullptr) {
                 curl_easy_setopt(e, CURLOPT_SSLCERT, p->check->certificate);
                 curl_easy_setopt(e, CURLOPT_SSLKEY,
-                                 p->check->key != NULL ? p->check->key : p->check->certificate);
+                                 p->check->key != nullptr ? p->check->key : p->check->certificate);
         }
         curl_easy_setopt(e, CURLOPT_USERAGENT, "haven-checker");
         curl_easy_setopt(e, CURLOPT_HEADERFUNCTION, on_header);
@@ -252,7 +252,7 @@ static int start_probe(void *shared, const struct probe_context *context, const 
         struct probe *p = calloc(1, sizeof(*p));
         int r = -ENOMEM;
 
-        if (p == NULL)
+        if (p == nullptr)
                 return -ENOMEM;
         p->loop = shared;
         p->check = &check->http;
@@ -260,10 +260,10 @@ static int start_probe(void *shared, const struct probe_context *context, const 
         p->on_done = on_done;
         p->user = user;
         p->easy = probe_curl_acquire_handle(p->loop);
-        if (p->easy != NULL && set_headers(p)) {
+        if (p->easy != nullptr && set_headers(p)) {
                 set_curl_options(p);
                 p->connect_to = probe_curl_set_addresses(p->easy, &check->source, &check->ip);
-                r = p->check->digest != NULL ? http_digest_begin(p->check->digest, &p->digest) : 0;
+                r = p->check->digest != nullptr ? http_digest_begin(p->check->digest, &p->digest) : 0;
         }
         if (r == 0)
                 r = probe_curl_start_transfer(p->loop, p->easy, on_transfer_done, p);

@@ -31,8 +31,8 @@ void http_evaluate_response(const struct check_http *check, int status, bool has
                         probe_set_message(ret_result, "with Retry-After (maintenance)");
                 else
                         describe_expected_status(&check->status, ret_result);
-        } else if (check->expect != NULL &&
-                   !pattern_matches(check->expect, body != NULL ? body : "", body_size)) {
+        } else if (check->expect != nullptr &&
+                   !pattern_matches(check->expect, body != nullptr ? body : "", body_size)) {
                 ret_result->reason = REASON_MISMATCH;
                 probe_set_message(ret_result, "the first MiB of the body does not match '%.*s'",
                                   probe_utf8_prefix_length(perl_regex_strip_prefix(check->expect), 128),
@@ -50,6 +50,6 @@ bool http_has_enough_body(const struct check_http *check, const char *body, size
         /* The body has just reached HTTP_BODY_EARLY_STOP_SIZE bytes. Stop if there is no pattern, or if the
          * pattern already matches. A match of a Perl pattern is not final, because such a pattern can require
          * that some text is absent from the whole body. */
-        return check->expect == NULL ||
+        return check->expect == nullptr ||
                (!perl_regex_has_prefix(check->expect) && pattern_matches(check->expect, body, now));
 }

@@ -23,8 +23,8 @@ static const char *parse_host(const char *p, struct ip *ret_ip)
 
         while (is_host_char(start[n]) || (bracketed && (start[n] == ':' || start[n] == '%')))
                 n++;
-        if (n == 0 || (bracketed && (start[n] != ']' || memchr(start, ':', n) == NULL)))
-                return NULL;
+        if (n == 0 || (bracketed && (start[n] != ']' || memchr(start, ':', n) == nullptr)))
+                return nullptr;
         if (n < sizeof(host)) {
                 memcpy(host, start, n);
                 host[n] = '\0';
@@ -42,7 +42,7 @@ static const char *parse_port(const char *p, uint16_t *ret_port)
         for (; *p >= '0' && *p <= '9' && port <= UINT16_MAX; p++)
                 port = port * 10 + (unsigned)(*p - '0');
         if (port == 0 || port > UINT16_MAX)
-                return NULL;
+                return nullptr;
         *ret_port = (uint16_t)port;
         return p;
 }
@@ -56,9 +56,9 @@ bool http_url_parse(const char *text, struct http_url *ret_url)
                 return false;
         url.authority = text + strlen(SCHEME);
         p = parse_host(url.authority, &url.ip);
-        if (p != NULL && *p == ':')
+        if (p != nullptr && *p == ':')
                 p = parse_port(p + 1, &url.port);
-        if (p == NULL || (*p != '\0' && *p != '/' && *p != '?' && *p != '#'))
+        if (p == nullptr || (*p != '\0' && *p != '/' && *p != '?' && *p != '#'))
                 return false;
         url.authority_size = (int)(p - url.authority);
         url.target = p;
