@@ -149,7 +149,7 @@ settings-index: $(BUILD)/build.ninja ## Regenerate docs/settings.md from the sou
 	meson configure $(BUILD) -Dtests=true
 	ninja -C $(BUILD) update-settings-index
 
-reference: ## Regenerate the tables of problems, events and metrics from the source
+reference: ## Regenerate the tables of problems, events, metrics and ports from the source
 	packaging/make-reference
 
 help: ## List the targets

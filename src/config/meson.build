@@ -17,7 +17,8 @@ config_check = declare_dependency(link_with: config_check_lib, include_directori
 resource_table_source = files('resource_table.c')
 config_lib = static_library(
   'config', resource_table_source, resource_settings_sources, 'alert.c', 'cluster_settings.c', 'config.c', 'fence_agents.c', 'links.c',
-  'node_attributes.c', 'node_overrides.c', 'resource_section.c', 'resource_type.c', 'same.c', 'unfence.c', 'witness_config.c',
+  'node_attributes.c', 'node_overrides.c', 'ports.c', 'resource_section.c', 'resource_type.c', 'same.c', 'unfence.c',
+  'witness_config.c',
   'build/build.c', 'build/director.c', 'build/settings.c', 'build/watch.c', 'output/diff.c', 'output/digest.c', 'output/print.c',
   'output/secret.c', 'parser/parser.c', 'parser/scanner.c', 'parser/source_file.c', 'parser/spelling.c', 'resource/cloud_provider.c',
   'resource/freeze.c', 'resource/lvm_volume.c', 'resource/mac.c', 'resource/mirror.c', 'resource/nfs.c',

@@ -5,8 +5,10 @@
 #include "base/parse.h"
 #include "base/text.h"
 #include "config/node_overrides.h"
+#include "config/ports.h"
 #include "config/resource_type.h"
 
+#include <assert.h>
 #include <string.h>
 
 /* The nftables syntax that differs between IPv4 and IPv6. */
@@ -102,55 +104,63 @@ static void print_peers_only_rules(const struct nft_family_syntax *f, const char
         fprintf(to, "                %s daddr @links%s %s counter drop\n", f->protocol, f->set_suffix, want);
 }
 
-struct mirror_tcp_port {
-        int number;
-        /* If true, the firewall leaves the port open. Servers outside the cluster also fetch the mirrored
-         * files from it, and their addresses are unknown. */
-        bool unfiltered;
+/* A set of TCP and UDP ports. */
+struct port_set {
+        uint8_t bits[2][(UINT16_MAX + 1) / 8];
 };
 
-/* Collects the distinct TCP ports of this node's mirrors, and returns their number. */
-static size_t collect_mirror_ports(const struct config *c, int self,
-                                   struct mirror_tcp_port port[static GROUPS_MAX])
+/* Adds the first port of the range. Returns false if the set had it already. */
+static bool port_set_add(struct port_set *set, const struct config_port *port)
 {
-        size_t count = 0;
+        uint8_t *byte = &set->bits[strcmp(port->protocol, "tcp") == 0][port->first / 8], before = *byte;
 
-        for (size_t g = 0; g < c->group_count; g++)
-                for (size_t k = 0; k < c->group[g].resource_count; k++) {
-                        const struct config_resource *r = &c->group[g].resource[k];
-                        size_t i = 0;
-                        if (r->kind != RESOURCE_MIRROR ||
-                            !memchr(c->group[g].node, self, c->group[g].node_count))
-                                continue;
-                        while (i < count && port[i].number != r->mirror.port)
-                                i++;
-                        if (i == GROUPS_MAX)
-                                continue;
-                        if (i == count)
-                                port[count++] = (struct mirror_tcp_port){.number = r->mirror.port};
-                        port[i].unfiltered |= r->mirror.receivers && r->mirror.receivers[0];
-                }
-        return count;
+        *byte |= (uint8_t)(1 << port->first % 8);
+        return *byte != before;
+}
+
+struct restriction {
+        int self;
+        const struct nft_family_syntax *family;
+        FILE *to;
+        struct port_set is_settled;
+};
+
+static bool is_port_of_node(const struct config_port *port, int node)
+{
+        return port->clients != PORT_CLIENTS_ELSEWHERE &&
+               (!port->group || memchr(port->group->node, node, port->group->node_count));
+}
+
+/* Mirrors share a port, which must stay open if one of them has other clients. */
+static void exempt_public_port(const struct config_port *port, void *user)
+{
+        struct restriction *r = user;
+
+        if (is_port_of_node(port, r->self) && port->clients != PORT_CLIENTS_NODES_ONLY)
+                port_set_add(&r->is_settled, port);
+}
+
+static void restrict_port(const struct config_port *port, void *user)
+{
+        struct restriction *r = user;
+        char want[48];
+
+        if (!is_port_of_node(port, r->self) || !port_set_add(&r->is_settled, port))
+                return;
+        assert(port->first == port->last);
+        text_format(want, sizeof(want), "%s dport %d", port->protocol, port->first);
+        print_peers_only_rules(r->family, want, r->to);
+        if (port->kind == PORT_OF_HEARTBEAT)
+                print_peers_only_rules(r->family, r->family->echo_match, r->to);
 }
 
 static void print_input_chain_rules(const struct config *c, int self, const struct nft_family_syntax *f,
                                     FILE *to)
 {
-        struct mirror_tcp_port port[GROUPS_MAX];
-        size_t count = collect_mirror_ports(c, self, port);
-        char want[48];
+        struct restriction r = {.self = self, .family = f, .to = to};
 
-        snprintf(want, sizeof(want), "udp dport %u", c->port);
-        print_peers_only_rules(f, want, to);
-        print_peers_only_rules(f, f->echo_match, to);
-        snprintf(want, sizeof(want), "tcp dport %u", config_admin_port(c));
-        if (c->apply != APPLY_NO)
-                print_peers_only_rules(f, want, to);
-        for (size_t i = 0; i < count; i++) {
-                snprintf(want, sizeof(want), "tcp dport %d", port[i].number);
-                if (!port[i].unfiltered)
-                        print_peers_only_rules(f, want, to);
-        }
+        config_for_each_port(c, exempt_public_port, &r);
+        config_for_each_port(c, restrict_port, &r);
 }
 
 void firewall_print_removal(FILE *to)
@@ -181,7 +191,6 @@ void firewall_print_rules(const struct config *c, int self, FILE *to)
 /* --- Opening the ports in an existing firewall --- */
 
 #define DIRECTOR_SYNC_GROUP "224.0.0.81"
-#define DIRECTOR_SYNC_PORT  8848
 
 const char *const firewall_product_names[FIREWALL_PRODUCT_COUNT] = {"nftables", "ufw", "firewalld",
                                                                     "iptables"};
@@ -190,7 +199,7 @@ struct opening {
         const struct config *config;
         const struct firewall *firewall;
         FILE *to;
-        uint8_t is_open[(UINT16_MAX + 1) / 8]; /* a bit for each TCP port that the nodes can reach already */
+        struct port_set is_open;
 };
 
 /* The commands can be repeated. A running firewalld is changed without a reload, which would drop temporary rules. */
@@ -242,71 +251,69 @@ void firewall_print_opening(const struct firewall *f, const struct ip *from, con
                         protocol, ports);
 }
 
-static void open_for_nodes(struct opening *o, const char *purpose, const char *protocol, int first, int last)
+static void open_for_nodes(struct opening *o, const struct config_port *port)
 {
         struct ip list[NODE_LINK_ADDRESSES_MAX];
 
-        if (strcmp(protocol, "tcp") == 0 && first == last) {
-                if (o->is_open[first / 8] & 1 << first % 8)
-                        return;
-                o->is_open[first / 8] |= (uint8_t)(1 << first % 8);
-        }
-        fprintf(o->to, "# %s\n", purpose);
+        if (port->first == port->last && !port_set_add(&o->is_open, port))
+                return;
+        fprintf(o->to, "# %s\n", port->purpose);
         for (int node = 0; node < (int)o->config->node_count; node++)
                 for (size_t f = 0; f < ARRAY_SIZE(families); f++)
                         for (size_t i = 0, n = collect_node_addresses(o->config, node, families[f].family,
                                                                       false, list);
                              i < n; i++)
-                                firewall_print_opening(o->firewall, &list[i], protocol, first, last, o->to);
+                                firewall_print_opening(o->firewall, &list[i], port->protocol, port->first,
+                                                       port->last, o->to);
 }
 
 /* The senders' addresses on that interface are unknown, but no router forwards the multicast group. */
-static void open_for_director_sync(const struct opening *o, const char *interface)
+static void open_for_director_sync(const struct opening *o, const struct config_port *port)
 {
         const struct firewall *f = o->firewall;
+        const char *interface = config_director_of(port->resource)->sync_interface;
 
-        fputs("# connection synchronization of directors\n", o->to);
+        fprintf(o->to, "# %s\n", port->purpose);
         if (!text_is_valid_name(interface))
-                fprintf(o->to, "# Also open UDP port %d on that interface.\n", DIRECTOR_SYNC_PORT);
+                fprintf(o->to, "# Also open UDP port %d on that interface.\n", port->first);
         else if (f->product == FIREWALL_NFTABLES && chain_has_family(f->chain, AF_INET))
                 fprintf(o->to,
                         "insert rule %s iifname \"%s\" ip daddr %s udp dport %d accept comment \"%s\"\n",
-                        f->chain, interface, DIRECTOR_SYNC_GROUP, DIRECTOR_SYNC_PORT, f->comment);
+                        f->chain, interface, DIRECTOR_SYNC_GROUP, port->first, f->comment);
         else if (f->product == FIREWALL_UFW)
                 fprintf(o->to, "ufw %sallow in on %s proto udp to %s port %d comment haven\n",
-                        f->closes ? "delete " : "", interface, DIRECTOR_SYNC_GROUP, DIRECTOR_SYNC_PORT);
+                        f->closes ? "delete " : "", interface, DIRECTOR_SYNC_GROUP, port->first);
         else if (f->product == FIREWALL_FIREWALLD)
                 fprintf(o->to,
                         "(zones=$(firewall-cmd --get-zone-of-interface=%s 2>/dev/null || firewall-cmd --get-default-zone)\n"
                         "rule 'rule family=ipv4 destination address=%s port port=%d protocol=udp accept')\n",
-                        interface, DIRECTOR_SYNC_GROUP, DIRECTOR_SYNC_PORT);
+                        interface, DIRECTOR_SYNC_GROUP, port->first);
         else if (f->product == FIREWALL_IPTABLES)
                 fprintf(o->to, "rule iptables -i %s -d %s -p udp --dport %d\n", interface,
-                        DIRECTOR_SYNC_GROUP, DIRECTOR_SYNC_PORT);
+                        DIRECTOR_SYNC_GROUP, port->first);
 }
 
-static void open_for_resource(struct opening *o, const struct config_resource *r)
+static void open_port(const struct config_port *port, void *user)
 {
-        const char *type = config_resource_type_name(r->kind);
-        int port = r->kind == RESOURCE_MIRROR ? r->mirror.port : config_replication_port(r);
+        struct opening *o = user;
+        const struct config_arbiter *arbiter = &o->config->arbiter;
 
-        if (resource_kind_is_database(r->kind)) {
-                port = r->database.port ? r->database.port : r->kind == RESOURCE_POSTGRESQL ? 5432 : 3306;
-                if (!r->database.port)
-                        fprintf(o->to,
-                                "# If the server of %s %s does not use port %d, set 'port' in that section.\n",
-                                type, r->name, port);
-        }
-        if (port)
-                open_for_nodes(o, type, "tcp", port, port);
-        if (r->kind == RESOURCE_MIRROR && r->mirror.receivers && r->mirror.receivers[0])
-                fprintf(o->to, "# Also open TCP port %d for the receivers of the mirror.\n", port);
-        if (r->kind == RESOURCE_GLUSTER) {
-                open_for_nodes(o, type, "tcp", 24007, 24007);
-                open_for_nodes(o, "gluster bricks", "tcp", 49152, 60999);
-        }
-        if (config_director_of(r) && config_director_of(r)->sync_interface[0])
-                open_for_director_sync(o, config_director_of(r)->sync_interface);
+        if (port->is_assumed)
+                fprintf(o->to, "# If the server of %s %s does not use port %d, set 'port' in that section.\n",
+                        port->purpose, port->resource->name, port->first);
+        if (port->clients == PORT_CLIENTS_MULTICAST)
+                open_for_director_sync(o, port);
+        else if (port->clients == PORT_CLIENTS_ELSEWHERE)
+                fprintf(o->to, "# On the %s, open UDP port %d for the nodes.\n", port->purpose, port->first);
+        else
+                open_for_nodes(o, port);
+        if (port->kind == PORT_OF_MIRROR && port->clients == PORT_CLIENTS_NODES_AND_OTHERS)
+                fprintf(o->to, "# Also open TCP port %d for the mirror's receivers and check-from.\n",
+                        port->first);
+        if (port->kind == PORT_OF_INVITE && arbiter->type == ARBITER_WITNESS)
+                for (size_t i = 0; i < arbiter->target_count; i++)
+                        firewall_print_opening(o->firewall, &arbiter->target[i], port->protocol, port->first,
+                                               port->last, o->to);
 }
 
 void firewall_print_openings(const struct config *c, const struct firewall *f, FILE *to)
@@ -317,16 +324,5 @@ void firewall_print_openings(const struct config *c, const struct firewall *f, F
                 "# cluster %s: admit the nodes to haven's ports; the ports for clients are not included\n",
                 c->cluster);
         firewall_print_preamble(f, to);
-        open_for_nodes(&o, "heartbeats", "udp", c->port, c->port);
-        open_for_nodes(&o, "haven invite", "tcp", c->port, c->port);
-        for (size_t i = 0; c->arbiter.type == ARBITER_WITNESS && i < c->arbiter.target_count; i++)
-                firewall_print_opening(f, &c->arbiter.target[i], "tcp", c->port, c->port, to);
-        if (c->apply != APPLY_NO)
-                open_for_nodes(&o, "haven apply and haven copy", "tcp", config_admin_port(c),
-                               config_admin_port(c));
-        for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
-                for (size_t i = 0; i < g->resource_count; i++)
-                        open_for_resource(&o, &g->resource[i]);
-        if (c->arbiter.type == ARBITER_WITNESS)
-                fprintf(to, "# On the witness, open UDP port %u for the nodes.\n", c->arbiter.port);
+        config_for_each_port(c, open_port, &o);
 }

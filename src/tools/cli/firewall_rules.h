@@ -2,12 +2,11 @@
  * nodes.
  *
  * The rules form one table, `inet haven`, that is replaced as a whole in one transaction, so loading the
- * rules again is safe. On this node's link addresses, the table filters only the UDP port of the heartbeats,
- * echo requests, the TCP port of `haven apply`, and the TCP ports of mirrors that have no receivers other
- * than the nodes. Neighbor discovery, path MTU messages, echo replies and all other traffic are not
+ * rules again is safe. On this node's link addresses, the table filters only echo requests, and the ports
+ * that only nodes use (config/ports.h). Neighbor discovery, path MTU messages, echo replies and all other traffic are not
  * affected.
  *
- * Cluster packets are encrypted and authenticated in any case. The rules only prevent untrusted hosts from
+ * Each of these ports authenticates its peers in any case. The rules only prevent untrusted hosts from
  * causing load, and from discovering the nodes. */
 #pragma once
 

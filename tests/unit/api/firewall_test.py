@@ -31,6 +31,12 @@ def test_mirrored_files_are_for_the_clusters_nodes_unless_others_have_them_too()
     assert "6694" not in rules("0", "receivers") and "6694" not in rules("1", "mirror")
 
 
+def test_drbd_is_restricted_to_the_nodes():
+    assert "ip daddr @links4 tcp dport 7789 ip saddr @peers4 accept" in rules("0", "drbd")
+    assert "ip6 daddr @links6 tcp dport 7789 counter drop" in rules("0", "drbd")
+    assert "7789" not in rules("1", "drbd")
+
+
 def run(*command, **more):
     return subprocess.run(command, check=True, capture_output=True, text=True, **more).stdout
 

@@ -14,7 +14,8 @@ PAGE = (ROOT / "docs/events-and-metrics.md").read_text(encoding="utf-8")
 def copy(tmp_path: Path) -> Path:
     """A tree with the generator, its pages and some of its sources."""
     for path in ("packaging/make-reference", "docs/problems.md", "docs/events-and-metrics.md", "src/cluster/reason_code.c",
-                 "src/api/error.c", "src/tools/web/metric_list.def", "src/base/problem/problems.def"):
+                 "src/api/error.c", "src/tools/web/metric_list.def", "src/base/problem/problems.def", "src/config/ports.def",
+                 "docs/ports-and-files.md"):
         (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / path, tmp_path / path)
     assert generate(tmp_path).returncode == 0

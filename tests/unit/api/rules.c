@@ -1,4 +1,4 @@
-/* rules NODE [groups|mirror|receivers]: prints the firewall's rules of a fixed cluster for `NODE` (an index), for
+/* rules NODE [groups|mirror|receivers|drbd]: prints the firewall's rules of a fixed cluster for `NODE` (an index), for
  * firewall_test.py, with multicast and broadcast links too, or a mirror of the first node. The addresses are those that the test gives its
  * namespaces. */
 #include "tools/cli/firewall_rules.h"
@@ -37,6 +37,15 @@ static void add_mirror(struct config *c, bool receivers)
         c->group_count = 1;
 }
 
+static void add_drbd(struct config *c)
+{
+        static struct config_resource drbd = {.kind = RESOURCE_DRBD, .drbd.port = 7789};
+        static struct config_group group = {.node_count = 1, .resource_count = 1, .resource = &drbd};
+
+        c->group = &group;
+        c->group_count = 1;
+}
+
 int main(int argc, char **argv)
 {
         static struct config_node nodes[3];
@@ -59,6 +68,8 @@ int main(int argc, char **argv)
         } else {
                 if (argc == 3 && strcmp(argv[2], "groups") == 0)
                         add_groups(&c);
+                else if (argc == 3 && strcmp(argv[2], "drbd") == 0)
+                        add_drbd(&c);
                 else if (argc == 3)
                         add_mirror(&c, strcmp(argv[2], "receivers") == 0);
                 config_build_links(&c);
