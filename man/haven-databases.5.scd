@@ -65,6 +65,11 @@ A *postgresql* _NAME_ { } section defines a PostgreSQL server. All nodes of the 
 	A primary that does not respond, or refuses clients, for this long is killed; see *Hung primary*. 0s disables this failover.
 	Range: 0s to 1h. Default: 20s.
 
+*local* = *yes*|*no*
+	With *yes*, the server does not listen on the group's virtual IPs, but only on the addresses in its own configuration and on the node's
+	address, which replication needs. *haven setup* sets this for a server that accepts only local connections. A change takes effect
+	when the server restarts. Default: no.
+
 *manual-restart* = *yes*|*no*
 	With *yes*, haven only reports a server that needs a restart after a package upgrade. See *Package upgrades*. Default: no.
 
@@ -116,6 +121,9 @@ See also the section *MARIADB*.
 *hang-timeout* = _TIME_
 	Range: 0s to 1h. Default: 20s.
 
+*local* = *yes*|*no*
+	Default: no.
+
 *manual-restart* = *yes*|*no*
 	Default: no.
 
@@ -166,6 +174,9 @@ nodes need the same version, or a full copy can fail. The settings have the same
 
 *hang-timeout* = _TIME_
 	Range: 0s to 1h. Default: 20s.
+
+*local* = *yes*|*no*
+	Default: no.
 
 *manual-restart* = *yes*|*no*
 	Default: no.
@@ -486,8 +497,9 @@ haven overrides these options without editing the option files. *haven check* sh
 	_haven.sock_ there if the option files have another *datadir*, or put the socket in a directory that is not writable.
 
 *bind_address*, *skip_networking*
-	haven adds the node's address, the group's virtual IPs, and those of groups that read from this database (*reads*). With
-	*skip_networking*, the server listens only on these. A virtual IP that is added later requires a restart (*data-restart-pending*).
+	haven adds the node's address, the group's virtual IPs unless *local* is set, and those of groups that read from this database
+	(*reads*). With *skip_networking*, the server listens only on these. A virtual IP that is added later requires a restart
+	(*data-restart-pending*).
 
 haven keeps your settings for *log_bin*, *log_bin_index*, *log_basename* and the expiry of binary logs. By default, the binary logs are
 named _haven-bin_, are stored in the data directory, and expire after three days. A node never reuses the name of a binary log: after a

@@ -30,8 +30,8 @@ The data directory always contains _standby.signal_, so that a server that is st
 	_haven\__ are kept. haven removes the parameter from _postgresql.auto.conf_, and logs an event.
 
 *listen_addresses*
-	haven adds the node's address, the group's virtual IPs, and those of groups that read from this database (*reads*). It preloads
-	_haven-freebind.so_ into the postmaster, so that the server can listen on an address that the node does not have yet.
+	haven adds the node's address, the group's virtual IPs unless *local* is set, and those of groups that read from this database
+	(*reads*). It preloads _haven-freebind.so_ into the postmaster, so that the server can listen on an address that the node lacks.
 
 *port*
 	Overridden only if _haven.conf_ sets *port*. You must set it there if the port is not 5432 and _postgresql.conf_ is in the data

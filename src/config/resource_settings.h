@@ -115,6 +115,7 @@ struct config_database_resource {
         size_t replica_count;
         bool synchronous_strict;
         bool manual_restart;
+        bool is_local; /* The server does not listen on the group's virtual IPs. */
         char user[32]; /* The user that runs the server. */
 };
 

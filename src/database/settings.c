@@ -63,7 +63,8 @@ void data_settings_from_config(struct data_settings *s, const struct config *c, 
                                                                                      : DATA_TLS_PREFER;
         if (g == nullptr || r->kind == RESOURCE_DRBD)
                 return;
-        add_virtual_ips(&s->virtual_ips, g);
+        if (!config_as_database(r)->is_local)
+                add_virtual_ips(&s->virtual_ips, g);
         for (size_t i = 0; i < c->group_count; i++)
                 if (strcmp(c->group[i].reads, g->name) == 0)
                         add_virtual_ips(&s->virtual_ips, &c->group[i]);

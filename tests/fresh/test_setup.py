@@ -133,10 +133,12 @@ def test_proposal_names_a_default_page_and_a_local_database(debian):
     web1.sh("NEEDRESTART_SUSPEND=1 apt-get install -y -q --no-install-recommends nginx mariadb-server")
     proposal = web1.sh("haven setup --print").stdout
     assert "--check" in proposal and "mariadb accepts only local connections" in proposal and "MyISAM" in proposal
+    assert "local = yes" in proposal
 
     web1.sh("echo shop >/var/www/html/index.html; sed -i 's/^bind-address.*//' /etc/mysql/mariadb.conf.d/*; systemctl restart mariadb")
     proposal = web1.sh("haven setup --print").stdout
     assert "check http" in proposal and "--check" not in proposal and "only local connections" not in proposal
+    assert "local = yes" not in proposal
 
 
 def test_proposal_gives_a_slow_service_its_time(debian):

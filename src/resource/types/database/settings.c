@@ -38,6 +38,9 @@ static const char *const replication_tls_modes[] = {"prefer", "require", "verify
                 OPTIONAL_SETTING(                                                                               \
                         section, "manual-restart", value_type_optional_bool, database.manual_restart, "no",     \
                         .help = "whether an operator restarts the servers after a package upgrade"),            \
+                OPTIONAL_SETTING(                                                                               \
+                        section, "local", value_type_optional_bool, database.is_local, "no",                    \
+                        .help = "whether all clients run on the active node, and need no virtual IP"),          \
                 DURATION_SETTING(section, "start-timeout", start_timeout, HOUR, "1m",                           \
                                  "timeout for becoming writable"),                                              \
                 DURATION_SETTING(section, "stop-timeout", stop_timeout, HOUR, "1m", "timeout for stopping")

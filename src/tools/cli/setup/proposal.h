@@ -29,7 +29,7 @@ struct proposal {
          * in the output of haven-inspect. */
         json_t *units;
         json_t *services;  /* {UNIT: reason} in the order of their start, without the databases */
-        json_t *databases; /* {UNIT: {type, data}} */
+        json_t *databases; /* {UNIT: {type, data, is_local}} */
         json_t *projects;  /* {NAME: {files, data, listeners}} of Compose */
         json_t *timers;    /* {UNIT: reason} */
         /* {PATH: reason} */

@@ -319,8 +319,9 @@ static bool add_database(struct proposal *p, const char *unit)
                            : strcmp(name, "mysqld") == 0   ? "mysql"
                                                            : nullptr;
         return type && realpath(PATH_FORMAT("/proc/%d/cwd", pid), data) &&
-               json_object_set_new(p->databases, unit, json_pack("{s:s, s:s}", "type", type, "data", data)) ==
-                       0;
+               json_object_set_new(p->databases, unit,
+                                   json_pack("{s:s, s:s, s:b}", "type", type, "data", data, "is_local",
+                                             !find_port(p, unit, nullptr, true))) == 0;
 }
 
 /* Returns the number of the remaining units that should start before this one. Without a dependency, a server for the
@@ -355,7 +356,7 @@ static void add_in_order(struct proposal *p, json_t *remaining)
                 } else if (!find_port(p, next, nullptr, true)) {
                         proposal_note(
                                 p->doubts,
-                                "%s accepts only local connections now, but must also listen on the network for replication. Restrict its port in your firewall.",
+                                "%s accepts only local connections now, but must also listen on each node's own address for replication. Restrict its port in your firewall.",
                                 proposal_short_name(next));
                 }
                 json_object_del(remaining, next);

@@ -83,8 +83,9 @@ static void write_database(const struct proposal *p, const char *unit, FILE *to)
         const json_t *database = json_object_get(p->databases, unit);
 
         write_line(to, PATH_FORMAT("%s, with a synchronous replica", proposal_short_name(unit)),
-                   "    %s main { data = %s }", json_get_string(database, "type"),
-                   QUOTED(json_get_string(database, "data")));
+                   "    %s main { data = %s%s }", json_get_string(database, "type"),
+                   QUOTED(json_get_string(database, "data")),
+                   json_get_bool(database, "is_local") ? "  local = yes" : "");
 }
 
 /* A group has one database or volume. Each further database gets a group, whose name is added to `names`. */

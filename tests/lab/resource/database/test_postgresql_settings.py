@@ -350,6 +350,16 @@ def test_replication_with_verified_tls(group):
     assert "pg_hba.conf rejects" in refused.value.output
 
 
+def test_local_server_does_not_listen_on_the_virtual_ip(lab):
+    c = make_cluster(lab, "postgresql", settings={"listen_addresses": "localhost"})
+    c.reconfigure(c.text.replace("postgresql main {", "postgresql main { local = yes "))
+    c.start(timeout=120)
+    c.wait_status(lambda status: "would fail over to beta" in c["alpha"].haven("status").stdout, "beta is a replica", timeout=120)
+    for machine in lab.machines["alpha"], lab.machines["beta"]:
+        listening = {line.split()[3] for line in machine.run("ss", "-Hltn", "sport = 5432").stdout.splitlines()}
+        assert listening - {"[::1]:5432"} == {"127.0.0.1:5432", machine.address["front"] + ":5432"}
+
+
 def test_check_handover_and_failover_of_a_server_that_listens_on_localhost(lab):
     c = make_cluster(lab, "postgresql", settings={"listen_addresses": "localhost", "synchronous_commit": "local"})
     alpha, beta = lab.machines["alpha"], lab.machines["beta"]
