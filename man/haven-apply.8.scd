@@ -132,10 +132,10 @@ After such a change, the cluster also needs all nodes to complete one that you m
 *haven rotate-key* takes all nodes through the three steps of *keygen --rotate* in *haven*(8). All nodes must be online, and none may have
 configuration changes that are not in effect. If the command is interrupted, the cluster keeps working; run the command again.
 
-With *arbiter witness*, each call of *haven rotate-key* performs only one of the three steps. Copy the key file to the witness and restart
-the witness after each call. After the rotation, each receiver of a mirror needs a new _mirror.conf_ from *haven files --receiver*.
+A witness must be online too. The command waits after each step until the witness has saved its new voting key; see *WITNESS* in
+*havend*(8). After the rotation, each receiver of a mirror needs a new _mirror.conf_ from *haven files --receiver*.
 
-With *--json*, the output has *changed*, and *complete*, which is true after the last step.
+With *--json*, the output has *changed* and *complete*, which are both true.
 
 # COLLECTING A REPORT
 

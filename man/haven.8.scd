@@ -365,7 +365,8 @@ unchanged.
 
 *firewall* [*-n*|*--node* _NODE_] [*--remove*] [_FILE_]
 	Prints *nft*(8) rules with which only cluster nodes can send heartbeats to this node's link addresses, ping them, or connect to them for
-	mirrors or *haven apply*. The multicast and broadcast addresses of heartbeats are protected too. No other traffic is affected.
+	mirrors, volumes, DRBD or *haven apply*. The multicast and broadcast addresses of heartbeats are protected too. No other traffic is
+	affected, nor is the port of a mirror with *receivers* or *check-from*.
 
 	Loading the rules replaces the table *inet haven*, and *--remove* prints the commands that delete it. The rules cannot override a drop
 	in another table.
@@ -380,13 +381,16 @@ unchanged.
 	*--if-missing*, an existing valid key is not an error.
 
 *keygen* *--rotate* [_FILE_]
-	Performs the next of three steps of a manual key rotation. After each step, copy the file to every node and run *haven reload* there,
-	and copy it to the witness and restart that. Two nodes can communicate as long as they have one key in common.
+	Performs the next of three steps of a manual key rotation. After each step, copy the file to every node and run *haven reload* there.
+	Two nodes can communicate as long as they have one key in common. A witness follows by itself if it is online between the steps.
 
 	. A new key is added as the second line. Both keys are accepted.
 	. The lines are swapped, so the nodes send with the new key.
 	. The old key is deleted. With *arbiter disk*, all nodes must first have been up for a second, to rewrite their records with the new
 	  key.
+
+*keygen* *--witness* _FILE_
+	Writes the voting key for the witness of this node's cluster to the new file _FILE_. See *WITNESS* in *havend*(8).
 
 *password* [*--read-only*] _NAME_
 	Reads a password, and prints a line with _NAME_ and its hash for the dashboard's *users* file (*haven-web*(5)). A *--read-only* user
@@ -423,8 +427,8 @@ unchanged.
 
 *invite* [_NODE_ [_ADDRESS_...]] *--witness*
 	Invites the machine that the section *arbiter witness* names. With _NODE_, invites that node first. On the witness, *haven join* stores
-	the key as _/etc/haven/CLUSTER.key_, adds the cluster to _witness.conf_, and enables and restarts *haven-witness.service*. It refuses to
-	replace another key, unless *haven setup* has invited it and no node uses that key.
+	a voting key as _/etc/haven/CLUSTER.key_, adds the cluster to _witness.conf_, and enables and restarts *haven-witness.service*. It refuses
+	to replace another key, unless *haven setup* has invited it and no node uses that key.
 
 *join* [*-y*|*--yes*] _ADDRESS_ [_WORD_]
 	Fetches the configuration and the key from the inviting server, validates and installs them, and prints the next steps. The token _WORD_

@@ -124,7 +124,14 @@ cluster mail { key = /etc/haven/mail.key }
 	The port to listen on. Range: 1 to 65535. Default: 6941.
 
 *cluster* _NAME_ { *key* = _FILE_ }
-	A cluster to serve, with the absolute path of a copy of its key file.
+	A cluster to serve, with the absolute path of its key file, which *haven join* or *haven keygen --witness* has written.
+
+The file has a _voting key_. It is derived from the cluster key, and only authenticates the requests for votes and their replies. The
+witness also accepts the cluster key itself, but the nodes then report *witness-has-cluster-key*.
+
+During a key rotation, the leader sends the new voting key, and the witness saves it in its state directory as _CLUSTER.key-ID_. That file
+takes the place of the key file until another key file is installed. A witness that has missed a rotation or has lost that file cannot vote
+(*arbiter-key-mismatch*), and needs a new key file.
 
 The witness saves each vote before it sends it, in one file per cluster in _/var/lib/haven-witness_. Without that file, the witness does not
 vote until the leader permits it. That requires more than half of the nodes, and takes about a second after the witness has run for the

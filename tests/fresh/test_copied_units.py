@@ -2,6 +2,7 @@
 import json
 
 from lab import wait_for
+from lab.witness import voting_keys
 
 AVAILABLE = ["mariadb-backup", "mariadb-server", "postgresql"]  # as in test_databases.py, whose root is in the cache
 CONFIG = """cluster shop { }
@@ -37,8 +38,8 @@ def test_a_copied_unit_and_drop_in_take_effect(debian):
     nodes = web1, web2 = [debian.add("web%d" % number, number, available=AVAILABLE) for number in (1, 2)]
     witness = debian.add("witness", 9, available=AVAILABLE, haven=["haven-witness"])
     key = web1.sh("haven keygen /etc/haven/key >&2; cat /etc/haven/key").stdout
-    for machine in web2, witness:
-        machine.sh("umask 077; cat >/etc/haven/key", input=key)
+    for machine, text in (web2, key), (witness, voting_keys("shop", key)):
+        machine.sh("umask 077; cat >/etc/haven/key", input=text)
     witness.write("/etc/haven/witness.conf", "cluster shop { key = /etc/haven/key }\n")
     witness.sh("systemctl enable --now haven-witness")
     for node in nodes:

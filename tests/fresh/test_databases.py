@@ -11,6 +11,7 @@ import unit_stops
 from lab import now, wait_for
 from lab.tools import run
 from lab.watched import quiet_for
+from lab.witness import voting_keys
 from root import RELEASE
 
 ADDRESS = "192.168.0.111"
@@ -80,8 +81,8 @@ class Site:
         self.engine = engine = kind(db1)
         db1.sh(engine.query % engine.use)
         key = db1.sh("haven keygen /etc/haven/key >&2; cat /etc/haven/key").stdout
-        for machine in db2, witness:
-            machine.sh("umask 077; cat >/etc/haven/key", input=key)
+        for machine, text in (db2, key), (witness, voting_keys("shop", key)):
+            machine.sh("umask 077; cat >/etc/haven/key", input=text)
         witness.write("/etc/haven/witness.conf", "cluster shop { key = /etc/haven/key }\n")
         witness.sh("systemctl enable --now haven-witness")
         for node in self.nodes:

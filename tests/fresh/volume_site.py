@@ -10,6 +10,7 @@ import sys
 import sharing
 from lab import wait_for
 from lab.tools import ROOT
+from lab.witness import voting_keys
 
 sys.path.append(os.path.join(ROOT, "tests/guest"))
 from guest.rows import Rows  # noqa: E402
@@ -48,8 +49,8 @@ class VolumeSite:
 
     def start(self):
         key = self.web1.sh("haven keygen /etc/haven/key >&2; cat /etc/haven/key").stdout
-        for machine in self.web2, self.witness:
-            machine.sh("umask 077; cat >/etc/haven/key", input=key)
+        for machine, text in (self.web2, key), (self.witness, voting_keys("shop", key)):
+            machine.sh("umask 077; cat >/etc/haven/key", input=text)
         self.witness.write("/etc/haven/witness.conf", "cluster shop { key = /etc/haven/key }\n")
         self.witness.sh("systemctl enable --now haven-witness")
         self.on_both("cat >%s; haven init; systemctl enable --now havend" % CONFIG, input=CLUSTER)

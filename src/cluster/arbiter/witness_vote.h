@@ -73,6 +73,8 @@ struct witness_request {
         struct version version; /* version of `document`; n == 0: the request carries no replicated state */
         size_t document_size;
         const uint8_t *document;
+        size_t key_offer_size; /* See net/heartbeat/voting_key.h. The offer has no effect on the vote. */
+        const uint8_t *key_offer;
 };
 
 /* A witness's answer. See struct arbiter_reply for the common fields. */
@@ -95,6 +97,8 @@ struct witness_reply {
         struct version stored;
         size_t document_size; /* 0: no replicated state is included */
         const uint8_t *document;
+        size_t key_report_size; /* See net/heartbeat/voting_key.h. 0: the witness runs an earlier release. */
+        const uint8_t *key_report;
 };
 
 /* Converts a request of the state machine (arbiter.h) into the form that is sent to a witness. The caller

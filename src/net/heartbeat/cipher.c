@@ -57,6 +57,17 @@ void cipher_init_with_second_key(struct packet_cipher *cipher, const char *clust
         key_wipe(&other);
 }
 
+void cipher_select_key(struct packet_cipher *cipher, uint32_t id)
+{
+        static_assert(KEYS_MAX == 2);
+        if (cipher->count < 2 || cipher->key[1].id != id)
+                return;
+        typeof(cipher->key[0]) first = cipher->key[0];
+        cipher->key[0] = cipher->key[1];
+        cipher->key[1] = first;
+        sodium_memzero(&first, sizeof(first));
+}
+
 bool cipher_equal(const struct packet_cipher *a, const struct packet_cipher *b)
 {
         bool equal = a->cluster == b->cluster && a->count == b->count;

@@ -29,6 +29,8 @@ void cipher_init(struct packet_cipher *cipher, const char *cluster, const struct
  * first key yet. */
 void cipher_init_with_second_key(struct packet_cipher *cipher, const char *cluster,
                                  const struct keyring *keys);
+/* Makes the key with this ID the one that encrypts. Does nothing if the cipher has no such key. */
+void cipher_select_key(struct packet_cipher *cipher, uint32_t id);
 /* Returns whether the two ciphers have the same cluster and the same keys, in the same order. */
 bool cipher_equal(const struct packet_cipher *a, const struct packet_cipher *b);
 /* Erases the keys from memory. */

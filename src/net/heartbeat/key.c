@@ -4,6 +4,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/parse.h"
+#include "base/text.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -17,7 +18,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define KEY_FILE_SIZE_MAX 4096
+#define VOTING_KEY_WORD "witness"
 
 void key_generate(uint32_t number, struct key *ret_key)
 {
@@ -117,8 +118,17 @@ static const char *parse_key(const char *line, struct key *ret_key)
         return nullptr;
 }
 
-static const char *add_key(struct keyring *keys, const char *line)
+static const char *add_key(struct keyring *keys, enum key_purpose *purpose, const char *line)
 {
+        enum key_purpose found = text_starts_with(line, VOTING_KEY_WORD) ? KEY_FOR_VOTING : KEY_FOR_CLUSTER;
+
+        if (keys->count > 0 && found != *purpose)
+                return "a key file cannot contain both a cluster key and the key of a witness";
+        *purpose = found;
+        if (found == KEY_FOR_VOTING) {
+                line += strlen(VOTING_KEY_WORD);
+                line += strspn(line, " \t");
+        }
         if (keys->count == KEYS_MAX)
                 return "a key file can contain at most two keys; remove the key that is no longer used";
         const char *wrong = parse_key(line, &keys->key[keys->count]);
@@ -127,7 +137,8 @@ static const char *add_key(struct keyring *keys, const char *line)
         return wrong;
 }
 
-static int parse_keys(const char *path, char *text, struct keyring *keys, char reason[static KEY_ERROR_SIZE])
+static int parse_keys(const char *path, char *text, struct keyring *keys, enum key_purpose *ret_purpose,
+                      char reason[static KEY_ERROR_SIZE])
 {
         int number = 0;
 
@@ -137,7 +148,7 @@ static int parse_keys(const char *path, char *text, struct keyring *keys, char r
                 line += strspn(line, " \t\r");
                 if (*line == '\0')
                         continue;
-                const char *wrong = add_key(keys, line);
+                const char *wrong = add_key(keys, ret_purpose, line);
                 if (wrong) {
                         snprintf(reason, KEY_ERROR_SIZE, "%s:%d: %s", path, number, wrong);
                         return -EBADMSG;
@@ -152,7 +163,8 @@ static int parse_keys(const char *path, char *text, struct keyring *keys, char r
         return -EBADMSG;
 }
 
-int key_load(const char *path, struct keyring *ret_keys, char reason[static KEY_ERROR_SIZE])
+int key_load_any(const char *path, struct keyring *ret_keys, enum key_purpose *ret_purpose,
+                 char reason[static KEY_ERROR_SIZE])
 {
         char text[KEY_FILE_SIZE_MAX] = "";
         struct keyring keys = {0};
@@ -160,7 +172,7 @@ int key_load(const char *path, struct keyring *ret_keys, char reason[static KEY_
         *reason = '\0';
         int error = read_key_file(path, text, sizeof(text), reason);
         if (!error)
-                error = parse_keys(path, text + encoding_bom_size(text), &keys, reason);
+                error = parse_keys(path, text + encoding_bom_size(text), &keys, ret_purpose, reason);
         if (!error)
                 *ret_keys = keys;
         sodium_memzero(text, sizeof(text));
@@ -168,23 +180,56 @@ int key_load(const char *path, struct keyring *ret_keys, char reason[static KEY_
         return error;
 }
 
+int key_load(const char *path, struct keyring *ret_keys, char reason[static KEY_ERROR_SIZE])
+{
+        enum key_purpose purpose = KEY_FOR_CLUSTER;
+        struct keyring keys;
+        int error = key_load_any(path, &keys, &purpose, reason);
+
+        if (!error && purpose != KEY_FOR_CLUSTER) {
+                snprintf(
+                        reason, KEY_ERROR_SIZE,
+                        "key file %s: contains the key of a witness, which can only vote; copy the key file from another node",
+                        path);
+                error = -EBADMSG;
+        }
+        if (!error)
+                *ret_keys = keys;
+        key_wipe(&keys);
+        return error;
+}
+
 /* --- Writing --- */
 
-int key_save(const char *path, const struct keyring *keys)
+size_t key_format(const struct keyring *keys, enum key_purpose purpose,
+                  char ret_text[static KEY_FILE_SIZE_MAX])
 {
-        char text[KEY_FILE_SIZE_MAX] = "";
         char hex[2 * KEY_BYTES + 1];
         size_t n = 0;
 
         assert(keys->count > 0 && keys->count <= KEYS_MAX);
         for (size_t i = 0; i < keys->count; i++) {
                 sodium_bin2hex(hex, sizeof(hex), keys->key[i].secret, KEY_BYTES);
-                n += (size_t)snprintf(text + n, sizeof(text) - n, "%u %s\n", keys->key[i].number, hex);
+                n += text_format(ret_text + n, KEY_FILE_SIZE_MAX - n, "%s%u %s\n",
+                                 purpose == KEY_FOR_VOTING ? VOTING_KEY_WORD " " : "", keys->key[i].number,
+                                 hex);
         }
-        int error = file_replace(path, text, n, 0600);
-        sodium_memzero(text, sizeof(text));
         sodium_memzero(hex, sizeof(hex));
+        return n;
+}
+
+int key_save_as(const char *path, const struct keyring *keys, enum key_purpose purpose)
+{
+        char text[KEY_FILE_SIZE_MAX];
+        int error = file_replace(path, text, key_format(keys, purpose, text), 0600);
+
+        sodium_memzero(text, sizeof(text));
         return error;
+}
+
+int key_save(const char *path, const struct keyring *keys)
+{
+        return key_save_as(path, keys, KEY_FOR_CLUSTER);
 }
 
 const char *key_rotate(struct keyring *keys)

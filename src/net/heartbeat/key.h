@@ -6,15 +6,20 @@
  *
  * The first key is used for sending, and both keys are accepted. To rotate the key without an interruption,
  * add the new key as the second line on every node, then swap the two lines on every node, and finally remove
- * the old key. The number in front of a key tells the newer key from the older one, and is never sent. */
+ * the old key. The number in front of a key tells the newer key from the older one, and is never sent.
+ *
+ * In the file of a witness, each line begins with the word "witness", and has a voting key (voting_key.h). */
 #pragma once
 
 #include <stddef.h>
 #include <stdint.h>
 
-#define KEY_BYTES      32
-#define KEYS_MAX       2
-#define KEY_ERROR_SIZE 512 /* size of the buffer for an error message */
+#define KEY_BYTES         32
+#define KEYS_MAX          2
+#define KEY_ERROR_SIZE    512 /* size of the buffer for an error message */
+#define KEY_FILE_SIZE_MAX 4096
+
+enum key_purpose { KEY_FOR_CLUSTER, KEY_FOR_VOTING };
 
 struct key {
         uint32_t number;
@@ -39,8 +44,16 @@ const char *key_rotate(struct keyring *keys);
  * the keys with key_wipe() after use. */
 [[nodiscard]] int key_load(const char *path, struct keyring *ret_keys, char reason[static KEY_ERROR_SIZE]);
 
+/* Like key_load(), but also accepts the file of a witness. */
+[[nodiscard]] int key_load_any(const char *path, struct keyring *ret_keys, enum key_purpose *ret_purpose,
+                               char reason[static KEY_ERROR_SIZE]);
+
+/* Formats a key file, and returns its length. The caller must erase the text. */
+size_t key_format(const struct keyring *keys, enum key_purpose purpose,
+                  char ret_text[static KEY_FILE_SIZE_MAX]);
 /* Replaces the key file with one of mode 0600. Returns 0 or a negative errno. */
 [[nodiscard]] int key_save(const char *path, const struct keyring *keys);
+[[nodiscard]] int key_save_as(const char *path, const struct keyring *keys, enum key_purpose purpose);
 
 void key_wipe(struct keyring *keys);
 

@@ -23,6 +23,7 @@
 #define FIELD_WATERMARK     2
 #define FIELD_STORAGE_ERROR 3
 #define FIELD_MARK          4
+#define FIELD_KEYS          5
 #define FIELD_REQUIRED      0x80
 
 /* Largest timeout that a request may contain: one year, in microseconds. */
@@ -63,6 +64,14 @@ static void encode_mark(struct writer *w, struct history_mark mark)
         writer_end_part(w, content);
 }
 
+static void encode_keys(struct writer *w, const uint8_t *bytes, size_t n)
+{
+        uint8_t *content = writer_begin_field(w, FIELD_KEYS);
+
+        writer_put_bytes(w, bytes, n);
+        writer_end_part(w, content);
+}
+
 static int encoded_length(const struct writer *w, const uint8_t *body)
 {
         return w->failed ? -EMSGSIZE : (int)(w->at - body);
@@ -91,6 +100,8 @@ int witness_request_encode(const struct witness_request *request, uint8_t *body,
                 encode_replicated_state(&w, request->document, request->document_size, &request->version);
         if (request->has_mark)
                 encode_mark(&w, request->mark);
+        if (request->key_offer_size)
+                encode_keys(&w, request->key_offer, request->key_offer_size);
         return encoded_length(&w, body);
 }
 
@@ -122,6 +133,8 @@ int witness_reply_encode(const struct witness_reply *reply, uint8_t *body, size_
         }
         if (reply->has_mark)
                 encode_mark(&w, reply->mark);
+        if (reply->key_report_size)
+                encode_keys(&w, reply->key_report, reply->key_report_size);
         return encoded_length(&w, body);
 }
 
@@ -192,6 +205,17 @@ static bool decode_mark(struct reader fields, struct history_mark *ret_mark)
         return true;
 }
 
+static size_t decode_keys(struct reader fields, const uint8_t **ret_bytes)
+{
+        struct reader content;
+
+        if (!find_field(fields, FIELD_KEYS, &content))
+                return 0;
+        size_t n = reader_remaining(&content);
+        *ret_bytes = reader_get_bytes(&content, n);
+        return n;
+}
+
 enum packet_result witness_request_decode(const uint8_t *body, size_t n, struct witness_request *ret_request)
 {
         struct witness_request *request = ret_request;
@@ -219,6 +243,7 @@ enum packet_result witness_request_decode(const uint8_t *body, size_t n, struct 
         request->election = span_us((int64_t)election);
         request->dead = span_us((int64_t)dead);
         request->has_mark = decode_mark(r, &request->mark);
+        request->key_offer_size = decode_keys(r, &request->key_offer);
         return decode_optional_fields(&r, &request->watermark, &request->version, &request->document,
                                       &request->document_size);
 }
@@ -254,5 +279,6 @@ enum packet_result witness_reply_decode(const uint8_t *body, size_t n, struct wi
         reply->age = span_us((int64_t)age);
         reply->storage_error = decode_storage_error(r);
         reply->has_mark = decode_mark(r, &reply->mark);
+        reply->key_report_size = decode_keys(r, &reply->key_report);
         return decode_optional_fields(&r, nullptr, nullptr, &reply->document, &reply->document_size);
 }

@@ -1,7 +1,7 @@
 /* Encodes and decodes the bodies of the packets between a node and a witness: requests and their answers.
  *
- * These packets are encrypted and authenticated with the cluster key, like heartbeats (cipher.h). Their
- * packet key is derived with a different name than the cluster's (witness_key_derivation_name()), so that a
+ * These packets are encrypted and authenticated like heartbeats (cipher.h). Their
+ * packet key, the voting key (voting_key.h), is derived with a different name than the cluster's (witness_key_derivation_name()), so that a
  * heartbeat cannot be mistaken for one of these packets, or the reverse. docs/internals/protocol-arbiters.md
  * gives the exact format. These functions keep no state. */
 #pragma once
@@ -23,6 +23,6 @@ int witness_request_encode(const struct witness_request *request, uint8_t *body,
 int witness_reply_encode(const struct witness_reply *reply, uint8_t *body, size_t size);
 
 /* These functions decode a request to the witness or its reply. The output is valid only if the result is
- * PACKET_ACCEPTED. Its member `document`, the encoded replicated state, points into `body`. */
+ * PACKET_ACCEPTED. Its pointers refer to `body`. */
 enum packet_result witness_request_decode(const uint8_t *body, size_t n, struct witness_request *ret_request);
 enum packet_result witness_reply_decode(const uint8_t *body, size_t n, struct witness_reply *ret_answer);

@@ -79,16 +79,11 @@ static int parse_options(int argc, char **argv, struct witness_process *p)
 static int add_served_cluster(struct witness_process *p, const struct witness_cluster_config *from)
 {
         struct served_cluster *s = &p->served[p->served_count];
-        char reason[KEY_ERROR_SIZE], name[WITNESS_KEY_DERIVATION_NAME_SIZE];
-        struct keyring keys;
 
         snprintf(s->name, sizeof(s->name), "%s", from->name);
-        if (key_load(from->key_path, &keys, reason) < 0) {
-                fprintf(stderr, "cluster %s: %s\n", from->name, reason);
-                return -EACCES;
-        }
-        cipher_init(&s->cipher, witness_key_derivation_name(from->name, name), &keys);
-        key_wipe(&keys);
+        int error = witness_keys_read_key_file(s, from->key_path);
+        if (error)
+                return error;
         p->served_count++;
         return 0;
 }
@@ -132,6 +127,11 @@ static int prepare_directories(struct witness_process *p)
         return chown(p->state_dir, uid, gid) == -1 ? log_chown_failure(p->state_dir, -errno) : 0;
 }
 
+static int chown_state_file(const char *path, uid_t uid, gid_t gid)
+{
+        return lchown(path, uid, gid) == -1 && errno != ENOENT ? log_chown_failure(path, -errno) : 0;
+}
+
 static int chown_state_files(struct witness_process *p)
 {
         char path[NAME_SIZE + 16];
@@ -143,8 +143,9 @@ static int chown_state_files(struct witness_process *p)
         int error = sandbox_find_user(&uid, &gid);
         for (size_t i = 0; !error && i < p->served_count; i++) {
                 snprintf(path, sizeof(path), "%s.witness", p->served[i].name);
-                if (lchown(path, uid, gid) == -1 && errno != ENOENT)
-                        error = log_chown_failure(path, -errno);
+                error = chown_state_file(path, uid, gid);
+                if (!error)
+                        error = chown_state_file(p->served[i].keys.file_name, uid, gid);
         }
         return error;
 }
@@ -156,6 +157,7 @@ static void load_cluster_states(struct witness_process *p)
 
         for (size_t i = 0; i < p->served_count; i++) {
                 struct served_cluster *s = &p->served[i];
+                witness_keys_load(s);
                 witness_file_load(p, s);
                 stored = s->witness.state;
                 do
@@ -241,7 +243,7 @@ int main(int argc, char **argv)
         uv_run(p->loop, UV_RUN_DEFAULT);
         witness_storage_check_stop(p);
         for (size_t i = 0; i < p->served_count; i++)
-                while (p->served[i].write_job.busy)
+                while (p->served[i].write_job.busy || p->served[i].keys.is_saving)
                         uv_run(p->loop, UV_RUN_ONCE);
         api_free(p->api); /* The socket file remains, because only root can remove it. */
         uv_run(p->loop, UV_RUN_NOWAIT);

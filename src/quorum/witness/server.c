@@ -20,10 +20,9 @@ static const char *rejection_advice(enum packet_result why)
         return why == PACKET_OTHER_CLUSTER
                        ? "; the cluster name in witness.conf must match the one in the nodes' "
                          "haven.conf"
-               : why == PACKET_UNKNOWN_KEY ? "; the witness needs a copy of the nodes' key file"
-               : why == PACKET_AUTH_FAILED
-                       ? " (authentication failed: a different cluster key, or a damaged packet)"
-                       : "";
+               : why == PACKET_UNKNOWN_KEY ? "; run 'haven invite --witness' on a node to get the current key"
+               : why == PACKET_AUTH_FAILED ? " (authentication failed: a different key, or a damaged packet)"
+                                           : "";
 }
 
 /* Counts a rejected packet, and logs the first one for each reason. The log matters because a node whose
@@ -166,8 +165,10 @@ static void on_state_file_saved(struct served_cluster *s, int error)
 }
 
 static void handle_request(struct witness_process *p, struct served_cluster *s, uv_udp_t *udp,
-                           const struct sockaddr *from, const struct witness_request *request)
+                           const struct sockaddr *from, uint32_t key_id,
+                           const struct witness_request *request)
 {
+        uint8_t report[VOTING_KEY_REPORT_SIZE_MAX];
         struct witness_reply a;
         instant now = instant_now();
 
@@ -186,6 +187,11 @@ static void handle_request(struct witness_process *p, struct served_cluster *s, 
         }
         if (!s->witness.dirty)
                 a.storage_error = (uint8_t)-witness_storage_error(p, now);
+        if (request->key_offer_size && !a.retry) /* A request that must be repeated might be a replay. */
+                witness_keys_accept_offer(p, s, request->key_offer, request->key_offer_size);
+        a.key_report = report;
+        a.key_report_size = witness_keys_report(s, report);
+        cipher_select_key(&s->cipher, key_id); /* During a rotation, the node might lack the other key. */
         prepare_reply(p, s, udp, from, &a);
         if (s->witness.dirty)
                 witness_file_save(p, s, on_state_file_saved);
@@ -196,7 +202,7 @@ static void handle_request(struct witness_process *p, struct served_cluster *s, 
 /* Queues a request that arrives while the cluster's state file is being written, so that a slow disk does not
  * cause requests to be lost. */
 static void queue_request(struct witness_process *p, struct served_cluster *s, uv_udp_t *udp,
-                          const struct sockaddr *from, size_t n)
+                          const struct sockaddr *from, uint32_t key_id, size_t n)
 {
         struct witness_queued_request *w = &s->queue[s->queue_length];
 
@@ -205,6 +211,7 @@ static void queue_request(struct witness_process *p, struct served_cluster *s, u
         s->queue_length++;
         s->process = p;
         w->udp = udp;
+        w->key_id = key_id;
         w->n = n;
         memcpy(w->body, p->body, n);
         memcpy(&w->from, from,
@@ -219,7 +226,7 @@ static void handle_queued_requests(struct served_cluster *s)
                 s->queue_length--;
                 memmove(&s->queue[0], &s->queue[1], s->queue_length * sizeof(w));
                 if (witness_request_decode(w.body, w.n, &q) == PACKET_ACCEPTED)
-                        handle_request(s->process, s, w.udp, (struct sockaddr *)&w.from, &q);
+                        handle_request(s->process, s, w.udp, (struct sockaddr *)&w.from, w.key_id, &q);
                 free(w.body);
         }
 }
@@ -257,9 +264,9 @@ static void on_packet(uv_udp_t *udp, ssize_t n, const uv_buf_t *buffer, const st
         if (why != PACKET_ACCEPTED || !s)
                 reject_packet(p, why, from);
         else if (s->write_job.busy)
-                queue_request(p, s, udp, from, length);
+                queue_request(p, s, udp, from, cipher_packet_key_id(packet), length);
         else
-                handle_request(p, s, udp, from, &q);
+                handle_request(p, s, udp, from, cipher_packet_key_id(packet), &q);
 }
 
 static void on_alloc_buffer(uv_handle_t *udp, size_t suggested, uv_buf_t *ret_buffer)

@@ -9,7 +9,7 @@
 #include "api/api.h"
 #include "cluster/arbiter/witness_vote.h"
 #include "config/witness_config.h"
-#include "net/heartbeat/cipher.h"
+#include "net/heartbeat/voting_key.h"
 #include "net/heartbeat/witness_protocol.h"
 #include "state/paths.h"
 
@@ -60,14 +60,28 @@ struct witness_marks_file {
 struct witness_queued_request {
         uv_udp_t *udp;
         struct sockaddr_storage from;
+        uint32_t key_id;
         size_t n;
         uint8_t *body; /* The decrypted body, owned by this entry. */
+};
+
+struct witness_keys {
+        char file_name[NAME_SIZE + 16]; /* of the saved keys, in the state directory */
+        size_t cluster_key_count;       /* 0 if the key file has voting keys */
+        uint32_t cluster_key_id[KEYS_MAX];
+        struct voting_key_recipient recipient;
+        int logged_error;
+        uv_work_t work;
+        bool is_saving; /* While set, the worker thread owns the members below. */
+        struct keyring offered;
+        int result;
 };
 
 /* One cluster that the witness serves. */
 struct served_cluster {
         char name[NAME_SIZE];
         struct packet_cipher cipher;
+        struct witness_keys keys;
         struct witness witness;
         char write_error[128]; /* The error from the last write of this cluster's state file, or "". */
         uint64_t asked, stale_requests, too_many;
@@ -135,6 +149,16 @@ void witness_file_load(struct witness_process *p, struct served_cluster *s);
  * and the reason in `s->write_error`. Must not be called while a write for this cluster is in progress. */
 void witness_file_save(struct witness_process *p, struct served_cluster *s,
                        void (*done)(struct served_cluster *s, int error));
+
+/* Sets the cluster's cipher from its key file. Prints the reason for a failure, and returns a negative errno. */
+[[nodiscard]] int witness_keys_read_key_file(struct served_cluster *s, const char *path);
+/* Replaces the keys of the key file by those of a later rotation, if any were saved. */
+void witness_keys_load(struct served_cluster *s);
+/* Encodes the report for a reply, and returns its size. */
+size_t witness_keys_report(const struct served_cluster *s, uint8_t bytes[static VOTING_KEY_REPORT_SIZE_MAX]);
+/* Starts to save the offered keys, and then uses them. Ignores the offer while an earlier one is being saved. */
+void witness_keys_accept_offer(struct witness_process *p, struct served_cluster *s, const uint8_t *offer,
+                               size_t n);
 
 void witness_marks_load(struct served_cluster *s); /* Call this after witness_init(). */
 /* Copies the present marks into `s->marks`, which witness_marks_write() saves if they have changed. That function

@@ -1,6 +1,6 @@
 /* `haven rotate-key`: takes all nodes through the three steps of a key rotation (net/heartbeat/key.h).
  *
- * A step begins only when all nodes have finished the previous one. Any two nodes are therefore at most one
+ * A step begins only when all nodes and the witness have finished the previous one. Any two nodes are therefore at most one
  * step apart, and always have a key in common. Before the first step, the command sends this node's keys to
  * all nodes. If an earlier rotation was interrupted, this brings all nodes to the same step, from which the
  * rotation continues. */
@@ -112,27 +112,39 @@ static void wait_until_old_key_is_unused(const struct config *c)
         nanosleep(&(struct timespec){wait.us / 1000000, wait.us % 1000000 * 1000}, nullptr);
 }
 
-/* Performs the remaining steps of the key rotation. If the cluster uses a witness, stops after one step: a
- * witness is not a node, so the operator must copy the key file to it between the steps. */
+/* Waits until the witness has saved this node's voting keys, which the leader sends (net/heartbeat/voting_key.h). */
+static bool wait_for_witness(const struct admin_session *s, char why[static ADMIN_ERROR_SIZE])
+{
+        instant deadline =
+                instant_add(instant_now(), span_add(span_s(10), span_multiply(s->config->heartbeat, 10)));
+
+        if (s->config->arbiter.type != ARBITER_WITNESS)
+                return true;
+        while (!admin_request_daemon_operation(s->run_dir, "witness-keys", why)) {
+                if (instant_reached(instant_now(), deadline))
+                        return admin_fail(
+                                why,
+                                "%s\nthe cluster keeps working; correct that, and run 'haven rotate-key' again",
+                                why);
+                nanosleep(&(struct timespec){.tv_nsec = 50'000'000}, nullptr);
+        }
+        return true;
+}
+
 static bool run_rotation_steps(struct admin_session *s, struct keyring *keys, bool quiet,
                                char why[static ADMIN_ERROR_SIZE])
 {
-        bool witness = s->config->arbiter.type == ARBITER_WITNESS;
-
-        if (!distribute_keys(s, keys, why))
+        if (!distribute_keys(s, keys, why) || !wait_for_witness(s, why))
                 return false;
         do {
                 const char *step = key_rotate(keys);
                 if (keys->count == 1)
                         wait_until_old_key_is_unused(s->config);
-                if (!distribute_keys(s, keys, why))
+                if (!distribute_keys(s, keys, why) || !wait_for_witness(s, why))
                         return false;
                 if (!quiet)
                         puts(step);
-        } while (keys->count > 1 && !witness);
-        if (witness && !quiet)
-                printf("now copy %s to the witness and restart the witness%s\n", s->config->key_path,
-                       keys->count > 1 ? "; then run 'haven rotate-key' again" : "");
+        } while (keys->count > 1);
         return true;
 }
 
@@ -146,7 +158,7 @@ bool admin_rotate_key_main(const char *run_dir, const json_t *a, char why[static
                     run_rotation_steps(s, &keys, json_get_bool(a, "json"), why);
 
         if (good && json_get_bool(a, "json")) {
-                json_auto_t *result = json_pack("{s:b, s:b}", "changed", true, "complete", keys.count == 1);
+                json_auto_t *result = json_pack("{s:b, s:b}", "changed", true, "complete", true);
                 admin_print_json(result);
         }
         key_wipe(&keys);

@@ -82,7 +82,7 @@ static const struct {
         [OPTION_REPLACE_FILES] = {"replace-files", 0, nullptr,
                                   "replace the scripts and password files that differ on other nodes"},
         [OPTION_IF_MISSING] = {"if-missing", 0, nullptr, "create only what does not exist yet"},
-        [OPTION_WITNESS] = {"witness", 0, nullptr, "invite the machine that will be the witness"},
+        [OPTION_WITNESS] = {"witness", 0, nullptr, "for the machine that will be the witness"},
         [OPTION_OPEN] = {"open", 0, "FIREWALL", "open haven's ports in nftables, ufw or firewalld"},
         [OPTION_ADDRESS] = {"address", 0, "IP", "the virtual IP (default: this server's present address)"},
         [OPTION_OWN_ADDRESS] = {"own-address", 0, "IP",

@@ -404,9 +404,9 @@ const struct command cli_commands[] = {
          command_import},
         {"firewall", "[FILE]", 0, 1, BIT(OPTION_NODE) | BIT(OPTION_REMOVE) | BIT(OPTION_OPEN),
          "print nftables rules that protect cluster traffic",
-         "Prints rules that allow only cluster nodes to send heartbeats and pings to the link addresses of\n"
-         "this node. The rules replace the table 'inet haven' and affect no other traffic. If your firewall\n"
-         "drops by default, --open prints the rules or commands that admit the other nodes.\n"
+         "Prints rules that allow only cluster nodes to ping this node's link addresses, and to reach the\n"
+         "ports of heartbeats, mirrors, DRBD and 'haven apply'. The rules replace the table 'inet haven'. If\n"
+         "your firewall drops by default, --open prints the rules or commands that admit the other nodes.\n"
          "Does not require havend.\n\n"
          "  haven firewall | nft -f -\n"
          "  haven firewall --open nftables | nft -f -\n"
@@ -414,20 +414,22 @@ const struct command cli_commands[] = {
          "  haven firewall -n beta new.conf\n"
          "  haven firewall --remove | nft -f -\n",
          command_firewall},
-        {"keygen", "[FILE]", 0, 1, BIT(OPTION_ROTATE) | BIT(OPTION_IF_MISSING),
+        {"keygen", "[FILE]", 0, 1, BIT(OPTION_ROTATE) | BIT(OPTION_IF_MISSING) | BIT(OPTION_WITNESS),
          "generate or rotate the cluster key",
          "Writes a new random key to FILE (default: " CLI_DEFAULT_KEY_FILE "), readable only by root.\n"
          "An existing key is never overwritten. All nodes need the same key. Does not require havend.\n\n"
          "With --rotate, replaces the key of a running cluster in three steps. After each step, copy the\n"
          "file to every node and run 'haven reload' there. You can update the nodes in any order, and\n"
          "there is no time limit between the steps.\n\n"
+         "With --witness, writes the key for the witness of this node's cluster to FILE. It can only vote.\n\n"
          "  haven keygen\n"
+         "  haven keygen --witness shop.key\n"
          "  haven keygen --rotate\n"
          "  scp -p /etc/haven/key beta:/etc/haven/key\n",
          command_keygen},
         {"rotate-key", "", 0, 0, BIT(OPTION_JSON), "replace the cluster key on all nodes",
-         "Generates a new key and switches all nodes to it, without interrupting the cluster. All nodes must\n"
-         "be online. With a witness, each call performs one of three steps. Requires root.\n\n"
+         "Generates a new key and switches all nodes to it, without interrupting the cluster. All nodes and\n"
+         "the witness must be online. The witness gets a key that can only vote. Requires root.\n\n"
          "  haven rotate-key\n",
          command_rotate_key},
         {"report", "[FILE]", 0, 1, BIT(OPTION_JSON), "collect the state of all nodes into an archive",

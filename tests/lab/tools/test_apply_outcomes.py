@@ -11,7 +11,6 @@ from apply_site import CONFIG, ETC, KEY, Site
 from lab import tool, wait_for
 from lab.health import wait_problem
 from lab.upgrades import earlier_havend
-from lab.witness import Witness
 
 PIPE_SIZE = 16 * os.sysconf("SC_PAGE_SIZE")
 
@@ -200,29 +199,6 @@ def test_a_power_cut_between_two_included_files_leaves_a_whole_configuration(sit
     c["beta"].start()
     wait_for(lambda: c.read("beta") == main, 60, "the original main file on beta")
     assert included("alpha") == included("beta") == new and c.in_effect("beta") == c.in_effect("alpha")
-
-
-def test_the_key_is_rotated_in_three_calls_with_a_witness(site, lab):
-    witness = Witness(lab)
-    c = site()
-    c.reconfigure(re.sub(r"arbiter .*", witness.arbiter(), c.text))
-    witness.serve("lab", c.key_path)
-    witness.start()
-    c.start()
-    before, old = c.app(), c.read("alpha", KEY)
-    for step, name in enumerate(["alpha", "beta", "alpha"], 1):
-        said = c.run(name, "rotate-key").stdout
-        assert re.findall(r"step (\d) of 3", said) == [str(step)] and "to the witness and restart the witness" in said
-        assert ("'haven rotate-key' again" in said) == (step < 3)
-        witness.daemon.stop()
-        with open(c.key_path, "w", encoding="ascii") as f:
-            f.write(c.read(name, KEY))
-        witness.start()
-        c.wait_status(lambda s: s["quorum"]["survives"].startswith("can tolerate 1 more"), "the vote of the witness")
-    assert c.read("alpha", KEY) == c.read("beta", KEY) and old.split()[-1] not in c.read("alpha", KEY) and c.app() == before
-    survivor = "beta" if before[0] == "alpha" else "alpha"
-    c.power_cut(before[0])
-    c.wait_group("web", survivor)
 
 
 def test_the_prediction_uses_the_present_state_of_the_cluster(site):

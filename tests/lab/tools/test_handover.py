@@ -10,6 +10,7 @@ from invitations import CONFIG, KEY, Invitation
 from lab import health
 from lab.haven import haven_program, run
 from lab.server import SLEEP, Server, install_haven
+from lab.witness import voting_keys
 
 WITNESS = "arbiter witness { address = {10.77.0.9} }"
 ENABLED = "[Install]\nWantedBy=multi-user.target\n"
@@ -45,7 +46,8 @@ def test_a_witness_keeps_its_other_clusters(lab, servers):
         assert invitation.end() == 0
     assert witness.sh("cat /etc/haven/witness.conf").stdout == \
         'cluster mail { key = /etc/haven/mail.key }\ncluster lab { key = "/etc/haven/lab.key" }\n'
-    assert witness.sh("stat -c %a /etc/haven/lab.key; cat /etc/haven/lab.key").stdout == "600\n" + alpha.sh("cat " + KEY).stdout
+    assert witness.sh("stat -c %a /etc/haven/lab.key; cat /etc/haven/lab.key").stdout == \
+        "600\n" + voting_keys("lab", alpha.sh("cat " + KEY).stdout)
     assert witness.sh("systemctl is-active haven-witness; systemctl is-enabled haven-witness").stdout == "active\nenabled\n"
     assert "own" in witness.sh("haven status").stdout
 

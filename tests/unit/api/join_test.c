@@ -199,7 +199,8 @@ static void partial_bundle_is_rejected(void **state)
 
 static void witness_bundle_matches_its_sample(void **state)
 {
-        static const char sample[] = "\2\0\4shop\4web1\0\0\1\200\0\0\0\0041 ab\0\33\35";
+        static const char sample[] = "\4\0\4shop\4web1\0\0\1\200\0\0\0\0041 ab\0\33\35",
+                          former[] = "\2\0\4shop\4web1\0\0\1\200\0\0\0\0041 ab\0\33\35";
         struct join_bundle p = {.cluster = "shop", .inviter = "web1", .witness_port = 6941}, q;
         size_t n;
 
@@ -208,6 +209,8 @@ static void witness_bundle_matches_its_sample(void **state)
         assert_int_equal(n, sizeof(sample) - 1);
         assert_memory_equal(bytes, sample, n);
         assert_int_equal(join_bundle_decode(bytes, n, &q), 0);
+        assert_int_equal(q.witness_port, 6941);
+        assert_int_equal(join_bundle_decode((const uint8_t *)former, sizeof(former) - 1, &q), 0);
         assert_int_equal(q.witness_port, 6941);
         for (size_t i = 0; i < n; i++)
                 assert_int_equal(join_bundle_decode(bytes, i, &q), -EBADMSG);

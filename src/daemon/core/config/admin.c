@@ -12,6 +12,7 @@
 #include "cluster/append.h"
 #include "config/node_overrides.h"
 #include "daemon/core/problems/problems.h"
+#include "daemon/core/quorum/quorum.h"
 #include "resource/engine/group/group.h"
 
 #include <errno.h>
@@ -332,6 +333,21 @@ static void record_arbiter(struct core *core, struct api_reply *reply)
                         : "the cluster leader has not prepared the change of the arbiter; see 'haven status'");
 }
 
+static void confirm_witness_keys(const struct core *core, struct api_reply *reply)
+{
+        static const char *const texts[] = {
+                [WITNESS_KEYS_UNKNOWN] =
+                        "the witness does not respond, and would be locked out; see 'haven health'",
+                [WITNESS_KEYS_EARLIER_RELEASE] = "the witness runs an earlier release; upgrade haven there",
+                [WITNESS_KEYS_BEHIND] =
+                        "the witness has not saved the keys; see its log, and make sure that all nodes have been upgraded",
+                [WITNESS_KEYS_CURRENT] = "done",
+        };
+        enum witness_key_state state = core_arbiter_witness_key_state(core);
+
+        api_reply_send(reply, state == WITNESS_KEYS_CURRENT ? 0 : -EAGAIN, texts[state]);
+}
+
 void core_admin_handle_request(struct core *core, const struct request *r, struct api_reply *reply)
 {
         if (strcmp(r->operation, "check") == 0) {
@@ -350,6 +366,8 @@ void core_admin_handle_request(struct core *core, const struct request *r, struc
         } else if (strcmp(r->operation, "recheck") == 0) {
                 core_problems_recheck(core);
                 api_reply_send(reply, 0, "done");
+        } else if (strcmp(r->operation, "witness-keys") == 0) {
+                confirm_witness_keys(core, reply);
         } else if (strcmp(r->operation, "origin") == 0) {
                 text_copy(admin.origin, sizeof(admin.origin), r->about);
                 admin.origin_expires = instant_add(instant_now(), ORIGIN_LIFETIME);
@@ -357,7 +375,7 @@ void core_admin_handle_request(struct core *core, const struct request *r, struc
         } else {
                 api_reply_send(
                         reply, -EINVAL,
-                        "the operation of admin must be check, record-arbiter, listen, sync, recheck or origin");
+                        "the operation of admin must be check, record-arbiter, listen, sync, recheck, witness-keys or origin");
         }
 }
 

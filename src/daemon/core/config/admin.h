@@ -19,7 +19,7 @@ void core_admin_close(void);
 void core_admin_tick(struct core *core);
 /* Handles the control socket request "admin", which supports `haven apply`, and answers `reply`. The
  * operations are "check" (test a proposed configuration), "listen" (open the TCP port on all nodes) and
- * "sync" (distribute the configuration), as well as "record-arbiter" and "origin". */
+ * "sync" (distribute the configuration), as well as "record-arbiter", "witness-keys" and "origin". */
 void core_admin_handle_request(struct core *core, const struct request *r, struct api_reply *reply);
 
 /* If a new configuration is waiting for `haven confirm`, appends the remaining time to this node's status

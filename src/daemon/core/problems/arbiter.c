@@ -144,6 +144,22 @@ static void raise_arbiter_state_lost(const struct problem_sink *to, bool outdate
                               "the arbiter cannot vote, because it has no saved state");
 }
 
+static void check_witness_key(const struct core *core, const struct problem_sink *to)
+{
+        struct problem_sink about = *to;
+
+        if (!core_arbiter_witness_has_cluster_key(core))
+                return;
+        about.node = "";
+        struct problem *p = problem_raise(
+                &about, &problem_witness_has_cluster_key,
+                "the witness has the cluster key, so root on the witness can become root on every node");
+        if (core_arbiter_witness_key_state(core) == WITNESS_KEYS_EARLIER_RELEASE)
+                problem_set_remedy(
+                        p,
+                        "upgrade haven on the witness and on all nodes, and then run 'haven rotate-key' on a node");
+}
+
 static void check_strong_arbiter(struct core *core, const struct problem_sink *to)
 {
         struct quorum_status s = cluster_quorum_status(core->cluster, to->now);
@@ -187,6 +203,7 @@ void core_raise_arbiter_problems(struct core *core, const struct problem_sink *t
         struct problem_sink about = SINK_FOR(to, "arbiter", config_arbiter_type_name(kind));
         if (kind != ARBITER_PING) {
                 check_strong_arbiter(core, &about);
+                check_witness_key(core, &about);
                 return;
         }
         core_arbiter_ping_diagnose(core, &about, &d);

@@ -15,7 +15,7 @@
 #include "base/net/vrf.h"
 #include "base/text.h"
 #include "config/node_overrides.h"
-#include "net/heartbeat/cipher.h"
+#include "net/heartbeat/voting_key.h"
 #include "net/heartbeat/witness_protocol.h"
 
 #include <errno.h>
@@ -38,7 +38,7 @@ struct witness_client {
         bool open[2];
         struct packet_cipher cipher;
         /* Like `cipher`, but encrypts with the second key. During a key rotation the witness might have only
-         * that key, because it reads its key file only at startup. */
+         * that key. */
         struct packet_cipher second_cipher;
         bool use_second_key; /* use `second_cipher`; toggled after each unanswered request */
         uint64_t incarnation;
@@ -52,10 +52,12 @@ struct witness_client {
         int storage_error; /* last errno from the witness; 0: it can store a vote */
         instant storage_reported;
         instant key_rejected; /* When a packet with an unknown key last arrived from the witness's address. */
+        struct voting_key_report keys; /* from the latest reply; `count` is 0 if that had none */
+        instant replied;
 
         struct witness_request request; /* the latest request */
         bool repeated; /* `request` has already been resent once because the witness restarted */
-        uint8_t document[DOCUMENT_BYTES_MAX];
+        uint8_t document[DOCUMENT_BYTES_MAX], key_offer[VOTING_KEY_OFFER_SIZE_MAX];
         uint8_t body[PACKET_BODY_MAX], packet[PACKET_MAX], input[PACKET_MAX];
 };
 
@@ -130,6 +132,16 @@ static void send_request(struct witness_client *w)
                 report_no_response(w, strerror(-error));
 }
 
+/* Only the leader offers its keys, because the nodes can be at different steps of a rotation. */
+static void add_key_offer(struct witness_client *w)
+{
+        if (cluster_leader(w->core->cluster) != w->core->self || w->keys.count == 0 ||
+            voting_key_report_matches(&w->keys, &w->cipher))
+                return;
+        w->request.key_offer = w->key_offer;
+        w->request.key_offer_size = voting_key_encode_offer(&w->cipher, &w->keys, w->key_offer);
+}
+
 void core_arbiter_witness_request(struct core *core, const struct arbiter_request *request)
 {
         struct witness_client *w = core->witness;
@@ -143,6 +155,7 @@ void core_arbiter_witness_request(struct core *core, const struct arbiter_reques
         if (w->unanswered_since.us != 0)
                 w->use_second_key = !w->use_second_key;
         w->request = witness_from_arbiter_request(request, name, core_own_incarnation(core), w->document);
+        add_key_offer(w);
         w->repeated = false;
         send_request(w);
 }
@@ -182,6 +195,9 @@ static void handle_reply(struct witness_client *w, const struct witness_reply *a
         struct ip ip;
 
         asked->answered = true;
+        w->replied = instant_now();
+        if (!a->key_report_size || !voting_key_decode_report(a->key_report, a->key_report_size, &w->keys))
+                w->keys.count = 0;
         w->incarnation = a->run_id;
         w->unanswered_since = INSTANT_LONG_AGO;
         if (a->retry && !w->repeated && a->seq == w->seq) {
@@ -273,7 +289,8 @@ void core_arbiter_witness_diagnose(const struct core *core, bool responds, struc
                                                           : strerror(w->storage_error));
         } else if (!responds && is_recent(core, w->key_rejected)) {
                 ret->fault = ARBITER_FAULT_KEY;
-                ret->remedy = "copy the nodes' key file to the witness, and restart haven-witness";
+                ret->remedy =
+                        "remove the cluster's key file on the witness, and run 'haven invite --witness' on a node";
                 text_format(ret->cause, sizeof(ret->cause),
                             "the witness at %s has a different key for cluster %s", ip,
                             core->config->cluster);
@@ -287,6 +304,24 @@ void core_arbiter_witness_diagnose(const struct core *core, bool responds, struc
                             core->config->arbiter.port, w->send_error ? ": " : "",
                             w->send_error ? strerror(-w->send_error) : "");
         }
+}
+
+enum witness_key_state core_arbiter_witness_key_state(const struct core *core)
+{
+        const struct witness_client *w = core->witness;
+
+        if (!w || !is_recent(core, w->replied))
+                return WITNESS_KEYS_UNKNOWN;
+        if (w->keys.count == 0)
+                return WITNESS_KEYS_EARLIER_RELEASE;
+        return voting_key_report_matches(&w->keys, &w->cipher) ? WITNESS_KEYS_CURRENT : WITNESS_KEYS_BEHIND;
+}
+
+bool core_arbiter_witness_has_cluster_key(const struct core *core)
+{
+        const struct witness_client *w = core->witness;
+
+        return w && w->replied.us != 0 && (w->keys.count == 0 || w->keys.has_cluster_key);
 }
 
 static void on_alloc(uv_handle_t *udp, size_t suggested, uv_buf_t *ret_buffer)

@@ -28,6 +28,16 @@ void core_arbiter_witness_diagnose(const struct core *core, bool responds, struc
 void core_arbiter_etcd_diagnose(const struct core *core, bool responds, struct arbiter_diagnosis *ret);
 void core_arbiter_disk_diagnose(const struct core *core, struct arbiter_diagnosis *ret);
 
+enum witness_key_state {
+        WITNESS_KEYS_UNKNOWN,         /* There is no witness, or it has not replied recently. */
+        WITNESS_KEYS_EARLIER_RELEASE, /* The witness cannot receive keys. */
+        WITNESS_KEYS_BEHIND,
+        WITNESS_KEYS_CURRENT, /* The witness has saved exactly the voting keys of this node. */
+};
+enum witness_key_state core_arbiter_witness_key_state(const struct core *core);
+/* Returns whether the latest reply, however old, has shown that the witness can act as a node. */
+bool core_arbiter_witness_has_cluster_key(const struct core *core);
+
 /* arbiter_fence.c */
 int core_arbiter_fence_open(struct core *core);
 void core_arbiter_fence_request(struct core *core, const struct arbiter_request *request);

@@ -1,9 +1,10 @@
 /* `haven init`, `haven firewall` and `haven keygen`: prepare a node, without a running havend. */
 #include "tools/cli/cli.h"
 
+#include "base/file.h"
 #include "base/parse.h"
 #include "base/text.h"
-#include "net/heartbeat/key.h"
+#include "net/heartbeat/voting_key.h"
 #include "state/state_file.h"
 #include "tools/cli/firewall_rules.h"
 #include "tools/cli/json_result.h"
@@ -11,6 +12,7 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <sodium.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -140,6 +142,26 @@ static enum cli_status keep_existing_key(const char *path)
         return CLI_OK;
 }
 
+static enum cli_status write_voting_key(const char *path)
+{
+        auto_config struct config *c = cli_load_config_file(nullptr);
+        char text[KEY_FILE_SIZE_MAX], why[KEY_ERROR_SIZE];
+
+        if (!c)
+                return CLI_FAILED;
+        int n = voting_key_export(c->cluster, c->key_path, text, why);
+        if (n < 0)
+                return cli_fail("%s", why);
+        int error = file_replace(path, text, (size_t)n, 0600);
+        sodium_memzero(text, sizeof(text));
+        if (error)
+                return report_write_error(path, error);
+        cli_result_mark_changed();
+        printf("created %s; copy it to the witness of cluster %s, and keep it readable only by root\n", path,
+               c->cluster);
+        return CLI_OK;
+}
+
 enum cli_status command_keygen(const struct command *command, const struct arguments *a)
 {
         const char *path = a->count ? a->positional[0] : CLI_DEFAULT_KEY_FILE;
@@ -147,6 +169,10 @@ enum cli_status command_keygen(const struct command *command, const struct argum
 
         if (a->given[OPTION_ROTATE] && a->given[OPTION_IF_MISSING])
                 return command_usage_error(command, "--if-missing cannot be combined with --rotate");
+        if (a->given[OPTION_WITNESS] &&
+            (a->count == 0 || a->given[OPTION_ROTATE] || a->given[OPTION_IF_MISSING]))
+                return command_usage_error(command,
+                                           "--witness needs the name of a new file, and no other option");
         if (a->given[OPTION_ROTATE])
                 return cli_result_mark_changed_if_ok(rotate_key_file(path));
         if (a->given[OPTION_IF_MISSING] && access(path, F_OK) == 0)
@@ -156,6 +182,8 @@ enum cli_status command_keygen(const struct command *command, const struct argum
                         "%s already exists and might be in use as the cluster key; rename that file first, or "
                         "specify another file",
                         path);
+        if (a->given[OPTION_WITNESS])
+                return write_voting_key(path);
         key_generate(1, &keys.key[0]);
         int error = key_save(path, &keys);
         key_wipe(&keys);

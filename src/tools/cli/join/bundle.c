@@ -11,17 +11,18 @@
 /* Format of a bundle: version u8, flags u8, `cluster`, `inviter` and `node` as strings, the key as a file,
  * the number of files u8, and the files. Trailing bytes are ignored, so that fields can be appended.
  *
- * A bundle for a witness has its own version. It has no files, and ends with the witness's port u16.
+ * A bundle for a witness has its own version. It has a voting key and no files, and ends with the witness's port u16.
  *
  * Either bundle can end with the needs: length u32, and the text.
  *
  * Format of a file: path string, mode u16, length u32, and the contents. */
 #define BUNDLE_VERSION         3
 #define BUNDLE_VERSION_FORMER  1 /* The same format, but the files of the needs are sent in another way. */
-#define BUNDLE_VERSION_WITNESS 2
-#define FLAG_CLUSTER_STARTED   1
-#define FILE_HEADER_SIZE_MAX   (1 + PATH_SIZE + 2 + 4)
-#define BUNDLE_HEADER_SIZE_MAX (9 + 3 * (1 + NAME_SIZE))
+#define BUNDLE_VERSION_WITNESS 4
+#define BUNDLE_VERSION_FORMER_WITNESS 2 /* The same format, but with the cluster key. */
+#define FLAG_CLUSTER_STARTED          1
+#define FILE_HEADER_SIZE_MAX          (1 + PATH_SIZE + 2 + 4)
+#define BUNDLE_HEADER_SIZE_MAX        (9 + 3 * (1 + NAME_SIZE))
 
 static void encode_file(struct writer *w, const struct join_file *f)
 {
@@ -87,7 +88,8 @@ int join_bundle_decode(const uint8_t *bytes, size_t n, struct join_bundle *ret_b
         reader_get_text(&r, bundle.node, sizeof(bundle.node));
         decode_file(&r, &bundle.key);
         bundle.file_count = reader_get_u8(&r);
-        if (version == BUNDLE_VERSION_WITNESS && bundle.file_count == 0)
+        if ((version == BUNDLE_VERSION_WITNESS || version == BUNDLE_VERSION_FORMER_WITNESS) &&
+            bundle.file_count == 0)
                 bundle.witness_port = reader_get_u16(&r);
         if (r.failed || (!bundle.witness_port && (!is_for_node || bundle.file_count == 0)) ||
             bundle.file_count > CONFIG_FILES_MAX)

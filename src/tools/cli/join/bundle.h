@@ -24,7 +24,7 @@ struct join_bundle {
          * init`, and waits until the other nodes accept it as a voter. */
         bool cluster_started;
         bool has_former_version; /* The inviting node has release 0.6.0 or an earlier one. */
-        uint16_t witness_port; /* Not 0 if the bundle is for a witness, which gets no configuration files. */
+        uint16_t witness_port;   /* Not 0 if the bundle is for a witness, which gets only a voting key. */
         struct join_file key;
         size_t file_count;
         struct join_file file[CONFIG_FILES_MAX];

@@ -14,7 +14,7 @@
 #include "config/node_overrides.h"
 #include "config/parser/parser.h"
 #include "config/parser/source_file.h"
-#include "net/heartbeat/key.h"
+#include "net/heartbeat/voting_key.h"
 #include "state/state_file.h"
 #include "tools/cli/cli.h"
 #include "tools/cli/connection.h"
@@ -314,6 +314,23 @@ static bool add_config_files(const struct invitation *invite, struct join_bundle
         return good;
 }
 
+/* Returns a file whose bytes the caller erases and frees. They are NULL if the cluster key cannot be read. */
+static struct join_file read_key_for_guest(const struct invitation *invite)
+{
+        const struct config *c = invite->config;
+        char text[KEY_FILE_SIZE_MAX], why[KEY_ERROR_SIZE];
+        struct join_file key = {.mode = 0600};
+
+        if (!invite->for_witness) {
+                key.bytes = read_whole_file(c->key_path, &key.size, &key.mode);
+        } else if (voting_key_export(c->cluster, c->key_path, text, why) > 0) {
+                key.bytes = (const uint8_t *)config_xstrdup(text);
+                key.size = strlen(text);
+                sodium_memzero(text, sizeof(text));
+        }
+        return key;
+}
+
 /* Returns the encoded join bundle (the cluster key and the configuration files; see bundle.h) for `node`. The
  * caller frees it. Returns NULL if a file cannot be read or the bundle is too large. */
 static uint8_t *invite_build_bundle(const struct invitation *invite, int node, size_t *ret_n)
@@ -331,7 +348,7 @@ static uint8_t *invite_build_bundle(const struct invitation *invite, int node, s
                 bundle.witness_port = c->arbiter.port;
         else
                 text_copy(bundle.node, sizeof(bundle.node), c->node[node].name);
-        bundle.key.bytes = read_whole_file(c->key_path, &bundle.key.size, &bundle.key.mode);
+        bundle.key = read_key_for_guest(invite);
         if ((invite->for_witness || add_config_files(invite, &bundle)) && bundle.key.bytes)
                 bytes = join_bundle_encode(&bundle, ret_n);
         for (size_t i = 0; i < bundle.file_count; i++)
@@ -438,7 +455,7 @@ static void print_peer_update_instructions(const struct invitation *invite, int 
 static enum cli_status complete_join(const struct invitation *invite, int node)
 {
         if (invite->for_witness) {
-                puts("the witness has received the key");
+                puts("the witness has received its key");
                 return CLI_OK;
         }
         const char *name = invite->config->node[node].name;

@@ -99,7 +99,7 @@ def copy_config(play, name):
 
 
 def copy_key(play, name):
-    shutil.copy2(play.server[name].root + "/etc/haven/key", play.server["witness"].root + "/etc/haven/shop.key")
+    shutil.copy2(play.server[name].root + "/etc/haven/shop.key", play.server["witness"].root + "/etc/haven/shop.key")
 
 
 class Play(page.Play):
@@ -131,7 +131,7 @@ def play(request, monkeypatch):
     monkeypatch.setattr(page, "STAND_INS", {
         **page.STAND_INS, "apt-get install -y postgresql": install_postgresql,
         "scp -p %s/*.conf db2:%s/" % (CONFIG, CONFIG): copy_config,
-        "scp -p /etc/haven/key witness:/etc/haven/shop.key": copy_key})
+        "scp -p /etc/haven/shop.key witness:/etc/haven/": copy_key})
     with Lab(networks=("eth0",), prefixes=("192.168.0",), keep=request.config.getoption("--keep"), memory=True) as lab:
         made = Play(lab)
         for server in made.server.values():

@@ -27,7 +27,7 @@ def play(request, monkeypatch):
     monkeypatch.setattr(page, "STAND_INS", {
         **page.STAND_INS, "apt-get install -y mariadb-server mariadb-backup": install_mariadb,
         "scp -rp /etc/mysql db2:/etc/": copy_options,
-        "scp -p /etc/haven/key witness:/etc/haven/shop.key": database_tutorial.copy_key})
+        "scp -p /etc/haven/shop.key witness:/etc/haven/": database_tutorial.copy_key})
     with Lab(networks=("eth0",), prefixes=("192.168.0",), keep=request.config.getoption("--keep"), memory=True) as lab:
         made = database_tutorial.Play(lab)
         for server in made.server.values():

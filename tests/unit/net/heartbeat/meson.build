@@ -6,6 +6,7 @@ test('heartbeat-packet', executable('test-heartbeat-packet', 'packet_test.c', li
 test('heartbeat-inquiry', executable('test-heartbeat-inquiry', 'inquiry_test.c', dependencies: [heartbeat, cmocka]))
 test('heartbeat-window', executable('test-heartbeat-window', 'window_test.c', dependencies: [heartbeat, cmocka]))
 test('heartbeat-key', executable('test-heartbeat-key', 'key_test.c', dependencies: [heartbeat, cmocka]))
+test('heartbeat-voting-key', executable('test-heartbeat-voting-key', 'voting_key_test.c', dependencies: [heartbeat, cmocka]))
 test('heartbeat-key-choice', executable('test-heartbeat-key-choice', 'key_choice_test.c', dependencies: [heartbeat, cmocka]))
 test('heartbeat-transport', executable('test-heartbeat-transport', 'transport_test.c', link_with: heartbeat_samples,
                                        dependencies: [heartbeat, config, cmocka]))
