@@ -35,8 +35,9 @@ A difference does not show which copy is wrong, so haven reports *data-copies-di
 *dmesg* and *smartctl*, let the application check its data, or compare the files of both copies. The kernel's log has the sectors that
 differ.
 
-If the replica is damaged, rebuild it. If the primary is damaged, run *haven move* _GROUP_ *--force*, and rebuild the former primary. Do
-that before either node reboots: when DRBD next resynchronizes, it overwrites the differing blocks of the replica with those of the primary.
+If the replica is damaged, rebuild it. If the primary is damaged, run *haven standby* _NODE_ *--force* for its node, rebuild that copy, and
+run *haven online* _NODE_. Do that before either node reboots: when DRBD next resynchronizes, it overwrites the differing blocks of the
+replica with those of the primary.
 
 # READING A COPY
 

@@ -160,7 +160,8 @@ and their effect survives restarts and failovers. The comment _TEXT_, here and i
 
 	The commands *move*, *drill* and *standby* are refused if they would stop a running group, unless you give *--force*. That is the case
 	if the target has a problem that would make the start fail, if it lacks a file of the setting *same*, or if the checks that run there
-	have not passed within 5 s. They are also refused if the switchover would lose data; see _problems.md_.
+	have not passed within 5 s. They are also refused if the switchover would lose data; see _problems.md_. Even with *--force*, *move*
+	does not accept a target that *haven status* shows as unable to take over. *standby* does, if no other node is left.
 
 	The command waits until the group has started on the target and its checks have passed. If a resource fails there, or a check has not
 	passed within *start-timeout*, the group returns and the command fails.

@@ -234,8 +234,10 @@ class VolumeStorm(DrbdStorm):
         disk_faults.overwrite_block(node.machine, disk_faults.find_block((node if is_active else self.peer(node)).machine, BALLAST))
         assert "KiB differ" in node.haven("volume", "verify", GROUP, check=False, timeout=900).stderr, self.story()
         if is_active:
-            self.cluster.order("move", GROUP, "--force")
+            self.cluster.order("standby", node.name, "--force", "--wait")
         node.haven("volume", "rebuild", GROUP, node.name, timeout=600)
+        if is_active:
+            self.cluster.order("online", node.name)
 
     def backing_file_deleted(self, node):
         self.is_active(node)
