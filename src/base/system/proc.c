@@ -208,11 +208,12 @@ bool proc_may_change_rpm_packages(pid_t pid)
         if (!proc_read_name(pid, name, sizeof(name)) || !text_has_word(RPM_PROGRAMS, name))
                 return false;
         const char *query = strcmp(name, "rpm") == 0 ? RPM_QUERIES : FRONT_END_QUERIES;
-        auto_free char **arguments = proc_read_arguments(pid);
-        for (char **word = arguments; word && *word; word++)
-                if (fnmatch(query, *word, FNM_EXTMATCH) == 0)
-                        return false;
-        return true;
+        char **arguments = proc_read_arguments(pid);
+        bool is_query = false;
+        for (char **word = arguments; word && *word && !is_query; word++)
+                is_query = fnmatch(query, *word, FNM_EXTMATCH) == 0;
+        free(arguments);
+        return !is_query;
 }
 
 /* --- Cgroups --- */
@@ -336,16 +337,19 @@ FILE *proc_open_mappings(pid_t pid)
 
 bool proc_next_mapping(FILE *mappings, struct proc_mapping *ret_mapping)
 {
-        auto_free char *line = nullptr;
+        char *line = nullptr;
         size_t size = 0;
         unsigned major, minor;
         int name = 0;
+        bool found = mappings && getline(&line, &size, mappings) != -1 &&
+                     sscanf(line, "%*s %4s %*s %x:%x %*s %n", ret_mapping->permissions, &major, &minor,
+                            &name) == 3;
 
-        if (!mappings || getline(&line, &size, mappings) == -1 ||
-            sscanf(line, "%*s %4s %*s %x:%x %*s %n", ret_mapping->permissions, &major, &minor, &name) != 3)
-                return false;
-        const char *path = line[name] == '/' ? line + name : "";
-        ret_mapping->device = makedev(major, minor);
-        text_format(ret_mapping->path, PATH_MAX, "%.*s", (int)strcspn(path, "\n"), path);
-        return true;
+        if (found) {
+                const char *path = line[name] == '/' ? line + name : "";
+                ret_mapping->device = makedev(major, minor);
+                text_format(ret_mapping->path, PATH_MAX, "%.*s", (int)strcspn(path, "\n"), path);
+        }
+        free(line);
+        return found;
 }

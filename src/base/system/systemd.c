@@ -20,6 +20,7 @@ bool systemd_run(struct systemd_options options, const char *const *words, char 
         while (words[count])
                 count++;
         /* The stack is used so that haven-sentinel can stop a unit while memory is short. */
+        /* cppcheck-suppress allocaCalled */
         const char **argv = alloca((count + 3) * sizeof(*argv));
         argv[0] = "/usr/bin/env";
         argv[1] = "systemctl";

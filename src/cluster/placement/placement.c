@@ -430,6 +430,8 @@ static struct node_key make_node_key(const struct placement_context *ctx, const 
         const struct placement_query *q = ctx->q;
         const struct cluster_group *lead = &q->settings->group[u->main_group];
         uint8_t node = lead->node[i];
+
+        assert(node < CLUSTER_NODES_MAX);
         enum rank rank = eligibility_rank(placement_eligibility_for_groups(q, u->groups, node));
         bool owns = node == u->owner, fits = rank != RANK_INELIGIBLE && fits_without_displacing(ctx, u, node);
         struct node_key key = {TIER_INELIGIBLE, q->penalty[node] - (int32_t)lead->preference[i], node};

@@ -22,8 +22,7 @@ static const char *const group_state_names[] = {"started", "starting", "stopping
 static const char *const command_error_texts[] = {
         [COMMAND_OK] = "done",
         [COMMAND_ERR_NO_LEADER] =
-                "no leader responded within 5 s; check the quorum with 'haven status', then "
-                "try again",
+                "no leader responded within 5 s; check the quorum with 'haven status', then try again",
         [COMMAND_ERR_UNKNOWN_TARGET] =
                 "the cluster leader does not know the specified group or node; use the same configuration file on all nodes and run 'haven reload'",
         [COMMAND_ERR_NOT_POSSIBLE] = "the node cannot run the group now; see 'haven explain GROUP'",
@@ -38,8 +37,8 @@ static const char *const command_error_texts[] = {
                 "--accept-loss is not needed, because the group runs on an up-to-date copy of its data; move the group without --accept-loss",
         [COMMAND_ERR_OLD_RELEASE] =
                 "the cluster leader runs the previous release, which accepts this command only while all nodes are online; start the other nodes, or upgrade the leader",
-        [COMMAND_ERR_NO_DATA] = "the node has no data for the group, or has not examined its data yet; see "
-                                "'haven explain GROUP'",
+        [COMMAND_ERR_NO_DATA] =
+                "the node has no data for the group, or has not examined its data yet; see 'haven explain GROUP'",
         [COMMAND_ERR_LOCK_NOT_HELD] = "no program holds that lock",
         [COMMAND_ERR_OUTAGE] =
                 "the command would stop a group that no other node can run now; see 'haven status', or add --force",

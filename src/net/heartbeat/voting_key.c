@@ -11,8 +11,8 @@
 constexpr uint8_t REPORT_HAS_CLUSTER_KEY = 1;
 constexpr size_t OFFERED_KEY_SIZE = 4 + KEY_BYTES;
 
-static_assert(VOTING_KEY_BOX_KEY_SIZE == crypto_box_PUBLICKEYBYTES &&
-              VOTING_KEY_BOX_KEY_SIZE == crypto_box_SECRETKEYBYTES);
+static_assert(VOTING_KEY_BOX_KEY_SIZE == crypto_box_PUBLICKEYBYTES);
+static_assert(VOTING_KEY_BOX_KEY_SIZE == crypto_box_SECRETKEYBYTES);
 static_assert(VOTING_KEY_OFFER_SIZE_MAX == crypto_box_SEALBYTES + OFFERED_KEY_SIZE * KEYS_MAX);
 
 void voting_key_derive(const char *cluster, const struct keyring *cluster_keys, struct keyring *ret_keys)

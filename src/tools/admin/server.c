@@ -292,13 +292,14 @@ static json_t *handle_read_file_request(struct server *s, const json_t *request,
                 admin_fail(why, "%s is not a small file of the path that was last read", path);
                 return nullptr;
         }
-        auto_free char *data = malloc((size_t)size + 1);
+        char *data = malloc((size_t)size + 1);
         int error = data ? file_tree_read_content(path, entry, append_bytes, &(char *){data}) : -ENOMEM;
-        if (error) {
+        json_t *response = error ? nullptr : json_pack("{s:o}", "data", file_tree_encode(data, (size_t)size));
+
+        free(data);
+        if (error)
                 admin_fail(why, "cannot read %s: %s", path, file_tree_error_text(error));
-                return nullptr;
-        }
-        return json_pack("{s:o}", "data", file_tree_encode(data, (size_t)size));
+        return response;
 }
 
 static json_t *handle_record_path_request(struct server *s, const json_t *request,
