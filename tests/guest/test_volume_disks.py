@@ -11,7 +11,7 @@ from guest.drbd_storm import STATE, why_not
 from guest.rows import Rows, database
 from guest.volume_pair import DATA, VolumePair, group_text
 from lab import Lab, now
-from lab.haven import havend_program
+from lab.haven import haven_program, havend_program
 from lab.tools import ROOT
 
 pytestmark = pytest.mark.skipif(why_not() is not None, reason=str(why_not()))
@@ -212,7 +212,7 @@ def test_an_emptied_backing_file_is_rebuilt(c, when):
 
 def test_a_damaged_block_is_found_and_rebuilt(c):
     checksum = upload(c)
-    c.wait(lambda: "both are equal" in c[c.active].log(), "the copies are compared without a command")
+    c.wait(lambda: "both are equal" in c[c.standby].log(), "the copies are compared without a command")
     disk_faults.overwrite_block(c.machine(c.standby), disk_faults.find_block(c.machine(c.active), UPLOAD))
     found = c[c.standby].haven("volume", "verify", "files", check=False, timeout=300)
     assert found.returncode == 1 and "4 KiB differ" in found.stderr
@@ -223,6 +223,18 @@ def test_a_damaged_block_is_found_and_rebuilt(c):
     c[c.active].haven(*remedy.split(), timeout=300)
     assert "both copies are equal" in c[c.active].haven("volume", "verify", "files", timeout=300).stdout
     check_failover(c, checksum)
+
+
+def test_a_primary_that_is_cut_off_during_a_comparison_becomes_a_replica(c):
+    checksum, active = upload(c, 1), c[c.active]
+    c.haven("volume", "verify", "files", timeout=300)
+    c.rows.wait_more(c.story, count=100, timeout=120)  # The pause after the last slice ends.
+    c.lab.silence(active.machine)
+    active.machine.start("dd if=/dev/zero of=%s/pending count=1 conv=fsync & sleep 0.5; %s -s %s volume verify files" % (
+        REDIS, haven_program(), active.socket))
+    check_data(c, c.standby, checksum)
+    c.lab.heal()
+    assert c.wait_synchronous() == (c.standby, c.active)
 
 
 def test_a_replica_without_a_superblock_is_rebuilt(c):

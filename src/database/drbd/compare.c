@@ -1,5 +1,8 @@
-/* Compares the two copies with DRBD's online verification, on the primary. DRBD has no priority for that work, and a write
- * waits while its region is compared. A pass therefore consists of short slices with pauses between them.
+/* Compares the two copies with DRBD's online verification. DRBD has no priority for that work, and a write waits while its
+ * region is compared. A pass therefore consists of short slices with pauses between them.
+ *
+ * The replica starts the slices. On the primary, that command would wait for the pending writes while it holds DRBD's lock. If
+ * the primary were cut off at that moment, no command could fail those writes, and its services could never stop.
  *
  * DRBD marks the blocks that differ on both nodes, until the next resynchronization. Nothing else is stored: a pass begins
  * whenever the replica has become synchronous, because that is when its disk has been out of sight. */
@@ -34,12 +37,12 @@ static constexpr int BUSY_PAUSE_FACTOR = 14;
 
 static bool can_compare(const struct data_context *d, const struct drbd_engine *drbd)
 {
-        return drbd->state.primary && d->desired.goal == DATA_GOAL_PRIMARY && drbd->setup.compares &&
-               drbd_are_disks_synchronized(drbd) && drbd->setup.peer != DATA_NO_NODE &&
-               d->desired.set >> drbd->setup.peer & 1;
+        return !drbd->state.primary && drbd->state.peer_primary && d->desired.goal == DATA_GOAL_REPLICA &&
+               drbd->setup.compares && drbd_are_disks_synchronized(drbd) &&
+               d->desired.set >> d->settings.self & 1;
 }
 
-/* Returns 0 while the size is unknown or changes. */
+/* Returns 0 while the size is unknown. */
 static uint64_t read_comparable_size(const struct data_context *d, const struct drbd_engine *drbd)
 {
         if (drbd->setup.is_volume)
@@ -133,8 +136,7 @@ void drbd_compare_show_progress(struct data_context *d, const struct drbd_engine
         const struct drbd_comparison *c = &drbd->comparison;
 
         if (c->remaining > 0)
-                data_set_status(d,
-                                "primary; synchronous replica: %s; comparing the copies, %" PRIu64 "%% done",
+                data_set_status(d, "replicating from %s; comparing the copies, %" PRIu64 "%% done",
                                 drbd_peer_name(d), (c->size - MIN(c->remaining, c->size)) * 100 / c->size);
 }
 
@@ -178,8 +180,8 @@ bool drbd_compare_begin(struct data_context *d, struct drbd_engine *drbd)
 {
         struct drbd_comparison *c = &drbd->comparison;
 
-        if (!drbd->state.primary)
-                return data_fail(d, "this node is not the primary; run the command again");
+        if (drbd->state.primary)
+                return data_fail(d, "this node has become the primary; run the command again");
         if (d->desired.has_older_peer)
                 return data_fail(d, "cannot compare the copies until haven has been upgraded on %s",
                                  drbd_peer_name(d));

@@ -120,11 +120,14 @@ void damage_check_files(const struct volume *v)
 
 void damage_check_superblock(const struct volume *v)
 {
-        static alignas(4096) char block[4096];
+        static alignas(4096) char block[VOLUME_FIRST_BLOCK_SIZE];
         const char *disk = PATH_FORMAT("%s/" VOLUME_DATA_LINK, v->run_dir);
         auto_close int fd = open(disk, O_RDONLY | O_DIRECT | O_CLOEXEC);
 
         volume_require(fd != -1 && io_pread_all(fd, block, sizeof(block), 0) == 0, "read %s", disk);
         if (memcmp(block + EXT4_MAGIC_OFFSET, "\x53\xef", 2) != 0)
                 damage_report(v, "the backing store has lost the superblock of its file system");
+        else
+                (void)file_write_text(PATH_FORMAT("%s" VOLUME_COMPARABLE_SUFFIX, disk),
+                                      PATH_FORMAT("%" PRIu64, store_decode_filesystem_size(block)), 0600);
 }

@@ -522,14 +522,21 @@ void store_format(const struct volume *v)
                          v->device);
 }
 
+uint64_t store_decode_filesystem_size(const char block[static VOLUME_FIRST_BLOCK_SIZE])
+{
+        uint32_t low, high;
+
+        memcpy(&low, block + BLOCK_COUNT_LOW, sizeof(low));
+        memcpy(&high, block + BLOCK_COUNT_HIGH, sizeof(high));
+        return ((uint64_t)le32toh(high) << 32 | le32toh(low)) * EXT4_BLOCK_SIZE;
+}
+
 static uint64_t read_filesystem_size(const char *device)
 {
-        uint32_t low = 0, high = 0;
+        char block[VOLUME_FIRST_BLOCK_SIZE];
 
-        volume_require(file_read_at(device, &low, sizeof(low), BLOCK_COUNT_LOW) == 0 &&
-                               file_read_at(device, &high, sizeof(high), BLOCK_COUNT_HIGH) == 0,
-                       "read %s", device);
-        return ((uint64_t)le32toh(high) << 32 | le32toh(low)) * EXT4_BLOCK_SIZE;
+        volume_require(file_read_at(device, block, sizeof(block), 0) == 0, "read %s", device);
+        return store_decode_filesystem_size(block);
 }
 
 /* ext4 does not read a block before it has written it, so the new blocks need no synchronization. DRBD refuses the change
@@ -546,14 +553,12 @@ static void extend_device(const struct volume *v)
 
 uint64_t store_extend_filesystem(const struct volume *v, uint64_t peer_size)
 {
-        const char *comparable = PATH_FORMAT("%s" VOLUME_COMPARABLE_SUFFIX, LINK_PATH(v, &data_part));
         uint64_t size = read_size(v->device), used = read_filesystem_size(v->device);
 
         /* Discarded blocks need not be equal on both nodes. */
         (void)file_write_value(PATH_FORMAT("/sys/block%s/queue/discard_max_bytes", strrchr(v->device, '/')),
                                "0");
         if (peer_size > size && store_read_size(v) > size) {
-                (void)unlink(comparable);
                 extend_device(v);
                 size = read_size(v->device);
         }
@@ -563,7 +568,6 @@ uint64_t store_extend_filesystem(const struct volume *v, uint64_t peer_size)
                 (void)VOLUME_RUN("resize2fs", v->device);
                 agent_log_event("the volume has grown to %" PRIu64 " MiB", size / MIB);
         }
-        (void)file_write_text(comparable, PATH_FORMAT("%" PRIu64, read_filesystem_size(v->device)), 0600);
         volume_print_fact("device-size", "%" PRIu64, size);
         return size;
 }

@@ -68,6 +68,9 @@ bool store_is_lost(const struct volume *v);
 void store_discard(const struct volume *v);
 /* Creates the file system, unless the device has ever had one. */
 void store_format(const struct volume *v);
+constexpr size_t VOLUME_FIRST_BLOCK_SIZE = 4096;
+/* Returns the size that the superblock in the first block of a device records. */
+uint64_t store_decode_filesystem_size(const char block[static VOLUME_FIRST_BLOCK_SIZE]);
 /* Extends the DRBD device and the mounted file system to the size that both nodes provide. Returns that size. */
 uint64_t store_extend_filesystem(const struct volume *v, uint64_t peer_size);
 bool store_is_file(const struct volume *v);
@@ -83,7 +86,7 @@ void damage_report(const struct volume *v, const char *what);
 void damage_check_files(const struct volume *v);
 /* Returns whether damage_check_files() would find something. Changes nothing. */
 bool damage_is_suspected(const struct volume *v);
-/* For a synchronous replica of a mounted file system. */
+/* For a synchronous replica of a mounted file system. Also writes the file with VOLUME_COMPARABLE_SUFFIX. */
 void damage_check_superblock(const struct volume *v);
 
 /* --- growth.c --- */

@@ -14,8 +14,8 @@
 #define VOLUME_IN_USE_FILE "volume-in-use"
 /* haven-volume creates this file there when it has found the backing store damaged. haven-data removes it. */
 #define VOLUME_DAMAGED_FILE "volume-damaged"
-/* On the primary, the link to the backing device with this suffix is a file with the number of bytes that must be equal on
- * both nodes. It is missing while the volume grows. */
+/* On the replica, the link to the backing device with this suffix is a file with the number of bytes that must be equal on
+ * both nodes. That is the size of the file system, which grows only into blocks that are equal. */
 #define VOLUME_COMPARABLE_SUFFIX ".comparable"
 /* While `haven apply` might undo a change that has added a volume, it has a shared lock on this file in havend's run
  * directory. No path is moved meanwhile. */

@@ -4,6 +4,14 @@
 
 #include <string.h>
 
+static const char *find_replica(const struct view_group *g)
+{
+        for (int i = 0; i < g->replica_count; i++)
+                if (strcmp(g->replica[i].node, g->node) != 0 && g->replica[i].counts)
+                        return g->replica[i].node;
+        return nullptr;
+}
+
 static void verify_copies(struct cli_db_context *run)
 {
         struct view_group g;
@@ -15,7 +23,9 @@ static void verify_copies(struct cli_db_context *run)
                         run, "",
                         "the group is %s, but a comparison requires a running primary; see 'haven explain %s'",
                         g.state, run->group);
-        else if (cli_db_run_operation(run, g.node, "verify", nullptr))
+        else if (!find_replica(&g))
+                cli_db_fail(run, "", "the replica is not synchronous; 'haven health' shows why");
+        else if (cli_db_run_operation(run, find_replica(&g), "verify", nullptr))
                 cli_db_report_done(run, "", "both copies are equal");
 }
 
