@@ -172,6 +172,7 @@ class PatroniFast(Patroni):
 
 class Haven(Subject):
     name, title = "haven", "haven, default times"
+    cluster_settings = {}
 
     @classmethod
     def missing(cls):
@@ -179,7 +180,7 @@ class Haven(Subject):
 
     def __init__(self, lab):
         self.lab = lab
-        self.cluster = databases_haven.make_cluster(lab, self.engine, watch=False, settings=self.settings, timing={})
+        self.cluster = databases_haven.make_cluster(lab, self.engine, watch=False, settings=self.settings, timing=self.cluster_settings)
         self.address, self.nodes = self.cluster.address, self.cluster.machines()
 
     def start(self):
@@ -281,5 +282,13 @@ class MySQLByHand(MySQL, ByHand):
     name, title = "mysql-by-hand", "semi-synchronous MySQL pair set up by hand"
 
 
+class HavenClear(Haven):
+    name, title, cluster_settings = "haven-clear", "haven, encryption = no", {"encryption": "no"}
+
+
+class HavenMariaDBClear(HavenMariaDB):
+    name, title, cluster_settings = "haven-mariadb-clear", "haven, MariaDB, encryption = no", {"encryption": "no"}
+
+
 ALL = {kind.name: kind for kind in (Haven, Patroni, PatroniFast, ByHand, HavenMariaDB, MariaDBByHand, MariaDBRowsByHand, HavenMySQL,
-                                    MySQLByHand)}
+                                    MySQLByHand, HavenClear, HavenMariaDBClear)}

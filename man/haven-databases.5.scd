@@ -41,9 +41,9 @@ A *postgresql* _NAME_ { } section defines a PostgreSQL server. All nodes of the 
 	The user that runs the server and owns the data. Default: postgres.
 
 *replication-tls* = *prefer*|*require*|*verify*
-	Encryption of the connections between the nodes' servers. *prefer* uses TLS if the primary offers it, and *require* refuses other
-	connections. With *verify*, the primary's certificate must also come from an authority in *replication-ca*, and contain the primary's IP
-	address. Default: prefer.
+	TLS between the nodes' servers, in addition to IPsec (_networks.md_). *prefer* uses TLS if the primary offers it, and *require* refuses
+	other connections. With *verify*, the primary's certificate must also come from an authority in *replication-ca*, and contain the
+	primary's IP address. Default: prefer.
 
 *replication-ca* = _PATH_
 	The PEM file of trusted certificates for *replication-tls = verify*, which *user* must be able to read. Default: none.

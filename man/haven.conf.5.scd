@@ -133,6 +133,10 @@ havend is stopped on all nodes.
 	Whether root on any node may change this node's configuration and cluster key, and collect this node's logs. See *haven-apply*(8).
 	Default: yes.
 
+*encryption* = *yes*|*no*
+	Whether the replication of volumes, DRBD and databases is encrypted with IPsec; see _networks.md_. Use *no* only on a private cable.
+	Heartbeats and mirrors are always encrypted. Default: yes.
+
 *operators* = _LIST_
 	Users who may change the cluster, besides root and group ID 0. Each of at most 16 entries is a user name or ID, or *@* and a group name
 	or ID. Use IDs for accounts from a directory service such as LDAP. The event log records each command with its user. Default: none.

@@ -248,7 +248,7 @@ static inline bool epoch_is_none(struct epoch e)
 uint8_t release_max_feature_level(void);
 /* The level of the oldest release with which this one forms a cluster. Its features are used without a test. */
 #define FEATURE_BASE 8
-/* The comparison of DRBD's copies, which both nodes must configure alike, and the history of rule 55. */
+/* The comparison of DRBD's copies, which both nodes must configure alike, the history of rule 55, and IPsec. */
 #define FEATURE_COMPARISON 9
 #define FEATURE_NEWEST     FEATURE_COMPARISON
 

@@ -319,6 +319,7 @@ struct config_web {
 };
 
 enum apply_setting { APPLY_YES, APPLY_NO };
+enum encryption_setting { ENCRYPTION_YES, ENCRYPTION_NO };
 
 struct config {
         char path[256];
@@ -341,6 +342,7 @@ struct config {
         span start_wait; /* With a weak arbiter, how long a starting node waits for the others. */
         uint16_t port;
         enum apply_setting apply;
+        enum encryption_setting encryption;
         size_t multicast_group_count;
         struct ip multicast_group[2]; /* One for each address family in use. */
         int multicast_ttl;

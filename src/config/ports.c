@@ -84,6 +84,14 @@ static void visit_resource(const struct port_walk *walk)
         }
 }
 
+static bool uses_ipsec(const struct config *c)
+{
+        for (size_t g = 0; g < c->group_count; g++)
+                if (config_replicated_resource(&c->group[g]))
+                        return c->encryption != ENCRYPTION_NO;
+        return false;
+}
+
 void config_for_each_port(const struct config *c, void (*visit)(const struct config_port *port, void *user),
                           void *user)
 {
@@ -93,6 +101,10 @@ void config_for_each_port(const struct config *c, void (*visit)(const struct con
         visit_port(&walk, PORT_OF_INVITE, c->port);
         if (c->apply != APPLY_NO)
                 visit_port(&walk, PORT_OF_ADMIN, config_admin_port(c));
+        if (uses_ipsec(c)) {
+                visit_port(&walk, PORT_OF_ESP, 0);
+                visit_port(&walk, PORT_OF_IPSEC_PROBE, config_admin_port(c));
+        }
         if (c->arbiter.type == ARBITER_WITNESS)
                 visit_port(&walk, PORT_OF_WITNESS, c->arbiter.port);
         for (size_t g = 0; g < c->group_count; g++)

@@ -20,7 +20,7 @@ struct config_port {
         enum port_kind kind;
         const char *protocol, *purpose;
         enum port_clients clients;
-        int first, last;
+        int first, last; /* 0 for a protocol without ports */
         bool is_assumed; /* The server's own configuration can have another number. */
         /* Both are NULL for a port of the cluster itself. */
         const struct config_group *group;

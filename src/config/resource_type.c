@@ -73,6 +73,13 @@ int config_replication_port(const struct config_resource *r)
         return r->kind == RESOURCE_DRBD ? r->drbd.port : config_as_database(r)->port;
 }
 
+const struct ip *config_replication_ip(const struct config_resource *r, const struct config_node *n)
+{
+        int link = r->kind == RESOURCE_VOLUME ? config_as_volume(r)->link : config_as_drbd(r)->link;
+
+        return link > 1 && (size_t)link <= n->address_count ? &n->address[link - 1] : config_node_ip(n);
+}
+
 bool config_mount_point(const struct config_resource *r, char point[static RESOURCE_PATH_SIZE])
 {
         point[0] = '\0';

@@ -142,6 +142,8 @@ const struct config_bgp *config_resource_bgp(const struct config_resource *r);
 const char *config_replicated_path(const struct config_resource *r);
 /* Returns the `port` setting of a database or DRBD resource, or 0. */
 int config_replication_port(const struct config_resource *r);
+/* Returns the address at which the other nodes reach the node's copy, or NULL if the node has none. */
+const struct ip *config_replication_ip(const struct config_resource *r, const struct config_node *n);
 /* Stores the resource's mount point in `point`. Returns false if the resource is not known to mount
  * anything. */
 bool config_mount_point(const struct config_resource *r, char point[static RESOURCE_PATH_SIZE]);

@@ -283,6 +283,8 @@ static void map_settings(const struct codec *c, struct data_settings *s)
                 MAP_ENUM(c, "tls", s->tls, tls_mode_names);
         if (has_field(c, "ca", s->tls != DATA_TLS_PREFER))
                 map_path(c, "ca", s->ca);
+        if (json_map_optional(c->map, s->needs_tls))
+                JSON_MAP_BOOL(c->map, "needs_tls", s->needs_tls);
         map_addresses(c, "virtual_ips", &s->virtual_ips);
         map_addresses(c, "sources", &s->sources);
         if (json_map_optional(c->map, s->disk[0] != '\0')) {
@@ -406,6 +408,10 @@ static void map_observed_state(const struct codec *c, struct data_observed_state
         JSON_MAP_BOOL(c->map, "full", is->full);
         if (json_map_optional(c->map, is->write_ms != 0))
                 MAP_NUMBER(c, "write_ms", is->write_ms, UINT16_MAX);
+        if (json_map_optional(c->map, is->port != 0))
+                MAP_NUMBER(c, "port", is->port, UINT16_MAX);
+        if (json_map_optional(c->map, is->lacks_tls))
+                JSON_MAP_BOOL(c->map, "lacks_tls", is->lacks_tls);
         if (has_field(c, "lag", is->lag != DATA_LAG_UNKNOWN))
                 MAP_NUMBER(c, "lag", is->lag, UINT32_MAX);
         else if (!c->map.reading)

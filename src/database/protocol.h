@@ -113,6 +113,7 @@ struct data_settings {
         uint32_t start_timeout, stop_timeout; /* In seconds; 0 selects the engine's default. */
         struct data_node node[DATA_NODES_MAX];
         enum data_tls_mode tls;
+        bool needs_tls; /* IPsec is impossible, so a server without a certificate gets one (certificate.h). */
         char ca[DATA_PATH_SIZE];
         /* Virtual IPs of the group and of the groups that read from this database. */
         struct data_addresses virtual_ips;
@@ -282,6 +283,8 @@ struct data_observed_state {
         bool full;         /* The disk is nearly full, so another node should be preferred. */
         uint32_t lag;      /* Maximum staleness of reads on a replica in ms, or DATA_LAG_UNKNOWN. */
         uint32_t write_ms; /* The usual duration of a durable write (disk_speed.h), or 0 if unknown. */
+        uint16_t port;     /* The database server's TCP port, or 0 if unknown. */
+        bool lacks_tls;    /* The running database server offers no TLS. */
         /* The replication position, or 0 if unknown. Positions can be compared only between servers whose
          * data has not diverged. */
         uint64_t position;

@@ -1,5 +1,6 @@
 subdir('heartbeat')
 subdir('address')
+subdir('ipsec')
 subdir('cloud')
 subdir('bgp')
 subdir('probe')

@@ -32,6 +32,7 @@
 /* Files in the state directory. */
 #define PATH_BOOT_COUNT    "boot"
 #define PATH_CLUSTER_STATE "cluster"
+#define PATH_ENCRYPTION    "encryption"
 #define PATH_EVENTS        "events.log"
 /* The subdirectory of the state directory that holds configuration versions, and the file in it that
  * describes the current version. */

@@ -14,6 +14,7 @@ systemd-run -u hold perl -e "vec(\\$\\$x, $kib * 1024, 8) = 1; open F, '>/run/he
 until [ -e /run/held ]; do sleep 1; done"""
 # The file is larger than the memory, and fits into the volume.
 WRITE = "for i in 1 2; do dd if=/dev/zero of=/var/lib/redis/bulk bs=1M count=%d conv=notrunc; done; sync" % (2 * MEMORY)
+LARGEST_ESP_COUNT = r"ip -s xfrm state | grep -oP '^\s+\K\d+(?=\(bytes\), )' | sort -n | tail -n 1"
 
 
 @pytest.mark.timing
@@ -33,6 +34,7 @@ def test_heavy_writing_causes_no_hang_and_no_failover(debian):
         for _ in range(int(os.environ.get("HAVEN_WRITE_ROUNDS", "10"))):
             print(active.sh(WRITE, timeout=1800).stderr.splitlines()[-1], flush=True)
             assert epoch() == before
+        assert int(active.sh(LARGEST_ESP_COUNT).stdout) > 2 * MEMORY << 20
         site.on_both("systemctl stop hold; ! journalctl -q -k | grep -E 'blocked for more than|Out of memory'")
         site.wait_redundant("cache")
         active.cut_power()

@@ -22,10 +22,10 @@ lab_tools += shared_library('lab-password-policy', 'password_policy.c', name_pre
 # A release that knows more than this one: the very same core, but for what it says of itself.
 lab_tools += executable('haven-core-next', 'next_release.c', objects: haven_core.extract_all_objects(recursive: false),
                         include_directories: inc,
-                        dependencies: [state, cluster, config, heartbeat, vip, resource, monitor, watch, alert, disk, fence, pill, api])
+                        dependencies: [state, cluster, config, heartbeat, vip, ipsec, resource, monitor, watch, alert, disk, fence, pill, api])
 
 lab_tools += executable('haven-core-aged', 'aged_core.c', objects: haven_core.extract_all_objects(recursive: false),
                         include_directories: inc, link_args: '-Wl,--wrap=cluster_build_message',
-                        dependencies: [state, cluster, config, heartbeat, vip, resource, monitor, watch, alert, disk, fence, pill, api])
+                        dependencies: [state, cluster, config, heartbeat, vip, ipsec, resource, monitor, watch, alert, disk, fence, pill, api])
 
 lab_tools += shared_module('lab-fake-engine', 'fake_database/engine.c', name_prefix: '', dependencies: data_ipc)

@@ -37,6 +37,11 @@ static bool awaits_first_message(const struct cluster *c, uint8_t node)
                instant_before(c->now, instant_add(c->started, FIRST_MESSAGE_WAIT));
 }
 
+bool old_peers_lacks_feature(const struct cluster *c, uint8_t node, uint8_t level)
+{
+        return c->peer[node].status.feature_level != 0 && c->peer[node].status.feature_level < level;
+}
+
 bool old_peers_has_refused(const struct cluster *c)
 {
         return c->peer_refused_at.us != INSTANT_LONG_AGO.us;

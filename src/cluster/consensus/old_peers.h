@@ -9,6 +9,8 @@
 
 /* Returns whether the node is online, and its release is too old for this node or for the cluster's feature level. */
 bool old_peers_is_too_old(const struct cluster *c, uint8_t node);
+/* Returns whether the node has announced a feature level below `level`. */
+bool old_peers_lacks_feature(const struct cluster *c, uint8_t node, uint8_t level);
 /* Returns whether this node must neither start a group nor change its replicated data yet, because it might
  * refuse a peer. */
 bool old_peers_must_wait(const struct cluster *c);

@@ -7,6 +7,7 @@
  * committed. A primary that is cut off from the cluster therefore never acknowledges a write that its
  * successor lacks. */
 #include "cluster/cluster_internal.h"
+#include "cluster/consensus/old_peers.h"
 #include "cluster/replication/fetch.h"
 
 #include <assert.h>
@@ -407,11 +408,9 @@ static bool knows_last_data_choice(const struct cluster *c, uint8_t g, const str
 
 static bool has_older_peer(const struct cluster *c, uint8_t g)
 {
-        for (uint64_t left = without_self(c, group_node_mask(c, g)); left; left &= left - 1) {
-                uint8_t level = c->peer[__builtin_ctzll(left)].status.feature_level;
-                if (level != 0 && level < FEATURE_COMPARISON)
+        for (uint64_t left = without_self(c, group_node_mask(c, g)); left; left &= left - 1)
+                if (old_peers_lacks_feature(c, (uint8_t)__builtin_ctzll(left), FEATURE_COMPARISON))
                         return true;
-        }
         return false;
 }
 

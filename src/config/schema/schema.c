@@ -87,7 +87,7 @@ static const char *const tunnel_checksums[] = {"none", "full", "remote", nullptr
 static const char *const failed_server_actions[] = {"remove", "quiesce", nullptr};
 static const char *const transports[] = {"tcp", "udp", "sctp", nullptr};
 static const char *const ip_versions[] = {"ipv4", "ipv6", nullptr};
-static const char *const apply_choices[] = {"yes", "no", nullptr};
+static const char *const yes_by_default[] = {"yes", "no", nullptr};
 static const char *const node_initial_states[] = {"online", "standby", nullptr};
 static const char *const profiles[] = {"default", "fast", "wan", "auto", nullptr};
 
@@ -147,9 +147,12 @@ static const struct config_setting main_settings[] = {
         {"cluster", "multicast-ttl", &value_type_multicast_ttl, .offset = CONFIG_OFFSET(multicast_ttl),
          .min = 1, .max = 255, .default_value = "1", .help = "TTL of multicast heartbeats"},
 
-        {"cluster", "apply", &value_type_optional_choice, .choices = apply_choices,
+        {"cluster", "apply", &value_type_optional_choice, .choices = yes_by_default,
          .offset = CONFIG_OFFSET(apply), .default_value = "", .original_default = "",
          .help = "whether root on any node may change the files of all nodes; default: yes"},
+        {"cluster", "encryption", &value_type_optional_choice, .choices = yes_by_default,
+         .offset = CONFIG_OFFSET(encryption), .default_value = "", .original_default = "",
+         .help = "whether the replication of volumes, DRBD and databases is encrypted; default: yes"},
         {"cluster", "operators", &value_type_access_list, .is_list = true, .offset = CONFIG_OFFSET(operators),
          .count_offset = CONFIG_OFFSET(operator_count), .default_value = "", .original_default = "",
          .help = "users and @groups besides root that may control the cluster"},

@@ -12,6 +12,7 @@
 #include "config/node_overrides.h"
 #include "config/output/secret.h"
 #include "daemon/core/config/admin.h"
+#include "daemon/core/group/encryption.h"
 #include "daemon/core/problems/problems.h"
 #include "daemon/core/quorum/quorum.h"
 #include "daemon/core/quorum/unfence.h"
@@ -395,6 +396,7 @@ static int open_modules(struct core *core)
                 .is_cut_off = is_cut_off,
                 .are_files_in_doubt = are_files_in_doubt,
                 .get_lineage = get_lineage,
+                .get_encryption = core_encryption_get_state,
                 .get_owner_history = get_owner_history,
                 .awaits_repair = awaits_repair,
                 .should_hold = should_hold,
@@ -422,6 +424,8 @@ static int open_modules(struct core *core)
                 error = path_database_state_dir(core->options.state_dir, core->data_dir);
         if (!error)
                 error = journal_open(path, &core->journal);
+        if (!error)
+                error = core_encryption_open(core);
         if (!error)
                 error = core_state_writer_open(core);
         if (!error)
@@ -563,6 +567,8 @@ static void close_modules(struct core *core, int status)
         fencer_free(core->fencer);
         if (core->engine)
                 engine_free(core->engine);
+        core_encryption_close(core, core->exiting && nothing_held &&
+                                            !shared_state_is_detached(core->inherited.shared));
         if (core->checker)
                 checker_free(core->checker);
         core_watch_close(core);

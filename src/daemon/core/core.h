@@ -87,6 +87,7 @@ struct core {
         char data_dir[PATH_SIZE];        /* directory for the persistent state of databases */
         /* secret with which databases authenticate each other */
         char data_secret[KEY_REPLICATION_PASSWORD_SIZE];
+        struct encryption *encryption;
         struct monitoring *monitoring;
         struct event_collector *event_collector;
         struct problem_collector *problems;

@@ -6,7 +6,7 @@ helpers += {'haven-core': {
                                 'control/control_socket.c', 'control/database.c', 'control/detach.c', 'control/drill.c',
                                 'control/lock_ownership.c', 'control/lock_turns.c', 'control/locks.c',
                                 'control/restart.c', 'control/restart_resource.c',
-                                'control/run_cgroup.c', 'group/connections.c',
+                                'control/run_cgroup.c', 'group/connections.c', 'group/encryption.c',
                                 'group/freezing.c', 'group/group.c', 'group/health.c', 'group/keep.c',
                                 'group/verification.c', 'control/drain.c', 'control/outage.c', 'group/maintenance.c', 'group/notify.c', 'group/ocf_attributes.c', 'group/replication.c', 'group/restart_times.c', 'group/run_commands.c',
                                 'group/start_times.c', 'group/waits.c', 'monitoring/check_results.c', 'monitoring/excuses.c', 'monitoring/incidents.c', 'monitoring/problem_alerts.c', 'monitoring/watch.c', 'monitoring/watch_state.c', 'monitoring/watch_view.c',
@@ -19,7 +19,7 @@ helpers += {'haven-core': {
                                 'status/failover_stats.c', 'status/gather_events.c', 'status/group_uptime.c',
                                 'status/lvs.c', 'status/simulate.c', 'status/status_file.c', 'status/view.c')],
   'c_args': release,
-  'dependencies': [state, cluster, config, heartbeat, vip, resource, director, monitor, watch, alert, disk, fence, pill, api,
+  'dependencies': [state, cluster, config, heartbeat, vip, ipsec, resource, director, monitor, watch, alert, disk, fence, pill, api,
                    libhaven_dep],
   'link_whole': [],
 }}

@@ -502,6 +502,7 @@ void maria_inspect(struct data_context *d)
                 locate_socket(d);
         watch_server_exit(d);
         maria_log_names_observe(d);
+        d->observed.port = m->config.port;
         d->observed.role = DATA_ROLE_DOWN;
         if (m->state.pid > 0) {
                 inspect_running_server(d);

@@ -97,6 +97,7 @@ static bool query_server_state(struct data_context *d)
                 "exists (select from pg_stat_activity where backend_type = 'startup' and wait_event = 'RecoveryApplyDelay'), "
                 "floor(extract(epoch from current_setting('" PG_DELAY_PARAMETER "')::interval)), "
                 "case when pg_is_in_recovery() then pg_wal_lsn_diff(pg_last_wal_replay_lsn(), '0/0') end, "
+                "current_setting('ssl') = 'off', "
                 /* This session polls, so its reads stay out of the logs. A reload can turn them on at any time. */
                 "case when current_setting('log_statement') = 'all' then set_config('log_statement', 'mod', false) end, "
                 "case when current_setting('pgaudit.log', true) !~* '^$|^none$|-read,-function$' "
@@ -121,6 +122,7 @@ static bool query_server_state(struct data_context *d)
                                       .delaying = pg_get_bool(r, 0, 13),
                                       .delay = (uint32_t)pg_get_number(r, 0, 14),
                                       .streaming = !PQgetisnull(r, 0, 9)};
+        d->observed.lacks_tls = pg_get_bool(r, 0, 16);
         /* The replay can finish during the query, so its position is read again after the wait event. With
          * the earlier position, a server that waits for WAL would seem to have lost some. */
         if (pg_get_number(r, 0, 15) > s->replayed)
@@ -486,6 +488,7 @@ static void engine_inspect(struct data_context *d)
         protect_data_of_unknown_origin(d);
         invalidate_if_promoted_outside_haven(d);
         pg_warnings_report(d);
+        d->observed.port = pg_port(d);
 }
 
 static enum data_step_result step_to_shutdown(struct data_context *d)

@@ -126,6 +126,13 @@ struct engine_note_store {
 /* The combined result of a group's health checks on this node. A group without checks passes. */
 enum engine_check_result { ENGINE_CHECKS_UNKNOWN, ENGINE_CHECKS_PASS, ENGINE_CHECKS_FAIL };
 
+/* How replication is protected on this node. */
+enum engine_encryption {
+        ENGINE_ENCRYPTION_READY,
+        ENGINE_ENCRYPTION_PENDING, /* The kernel does not have the IPsec policies yet, so nothing may connect. */
+        ENGINE_ENCRYPTION_NEEDS_TLS, /* IPsec is impossible, so a database server must offer TLS. */
+};
+
 struct engine_setup {
         uv_loop_t *loop;
         const struct config *config;
@@ -150,6 +157,7 @@ struct engine_setup {
         bool (*are_files_in_doubt)(void *user, const char *group);
         /* Returns a number that changes when this node has lost its state or gone back in time. May be NULL. */
         uint32_t (*get_lineage)(void *user);
+        enum engine_encryption (*get_encryption)(void *user);                            /* May be NULL. */
         struct engine_owner_history (*get_owner_history)(void *user, const char *group); /* May be NULL. */
         /* Returns true if an operator has been asked to repair the resource (rule 51). May be NULL. */
         bool (*awaits_repair)(void *user, const char *group, const char *resource);

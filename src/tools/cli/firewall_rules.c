@@ -226,12 +226,36 @@ static bool chain_has_family(const char *chain, sa_family_t family)
         return !text_starts_with(chain, family == AF_INET ? "ip6 " : "ip ");
 }
 
+static void print_protocol_opening(const struct firewall *f, const struct ip *from, const char *protocol,
+                                   FILE *to)
+{
+        bool is_ipv4 = from->family == AF_INET;
+        char address[IP_TEXT_SIZE];
+
+        ip_format(from, address);
+        if (f->product == FIREWALL_NFTABLES && chain_has_family(f->chain, from->family))
+                fprintf(to, "insert rule %s %s saddr %s meta l4proto %s accept comment \"%s\"\n", f->chain,
+                        is_ipv4 ? "ip" : "ip6", address, protocol, f->comment);
+        else if (f->product == FIREWALL_UFW)
+                fprintf(to, "ufw %sallow proto %s from %s to any comment haven\n", f->closes ? "delete " : "",
+                        protocol, address);
+        else if (f->product == FIREWALL_FIREWALLD)
+                fprintf(to, "rule 'rule family=ipv%d source address=%s protocol value=%s accept'\n",
+                        is_ipv4 ? 4 : 6, address, protocol);
+        else if (f->product == FIREWALL_IPTABLES)
+                fprintf(to, "rule %s -s %s -p %s\n", is_ipv4 ? "iptables" : "ip6tables", address, protocol);
+}
+
 void firewall_print_opening(const struct firewall *f, const struct ip *from, const char *protocol, int first,
                             int last, FILE *to)
 {
         bool is_ipv4 = from->family == AF_INET;
         char address[IP_TEXT_SIZE], ports[16];
 
+        if (first == 0) {
+                print_protocol_opening(f, from, protocol, to);
+                return;
+        }
         ip_format(from, address);
         text_format(ports, sizeof(ports), "%d", first);
         if (last != first)

@@ -30,22 +30,22 @@ def group_text(name, *lines):
 
 
 class VolumePair(Pair):
-    def __init__(self, lab, groups, prepare=lambda guest: None, mapped=False, **machine):
+    def __init__(self, lab, groups, prepare=lambda guest: None, mapped=False, cluster=None, **machine):
         def prepare_all(guest):
             if mapped:
                 guest.run(MOUNT_MAPPED)
             DrbdStorm.prepare(guest)
             prepare(guest)
 
-        self.witness = Witness(lab)
+        self.witness, self.cluster_settings = Witness(lab), {**CLUSTER, **(cluster or {})}
         super().__init__(lab, [make_guest(lab, name, **machine) for name in ("alpha", "beta")], prepare_all,
-                         arbiter=self.witness.arbiter(), groups=groups, timing=CLUSTER)
+                         arbiter=self.witness.arbiter(), groups=groups, timing=self.cluster_settings)
         self.witness.serve("lab", self.key_path)
         self.witness.start()
 
     def write_groups(self, name, *groups):
         """The guest writes the file, because its cache would hide a change by the host."""
-        self.text = self.compose(CLUSTER, self.witness.arbiter(), groups, "")
+        self.text = self.compose(self.cluster_settings, self.witness.arbiter(), groups, "")
         self.machine(name).run("cat >%s <<'END'\n%sEND\nsync %s" % (self.config_path(name), self.text, self.config_path(name)))
 
     def change(self, *groups, node="alpha", check=True):

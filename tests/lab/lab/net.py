@@ -12,7 +12,7 @@ the network; the other end, its switch port, is in the switch room. Network numb
     one way           cut_way(a, b)        b does not hear a, a hears b
     gateway gone      cut_gateway(net)     the ping target does not answer, to anybody or to one node
     lossy             lossy(net, percent)  drops frames at random, on one network or on all
-    replica behind    replication_held()   no TCP passes between nodes just before another fault
+    replica behind    replication_held()   no TCP or IPsec passes between nodes just before another fault
 """
 import contextlib
 import itertools
@@ -44,7 +44,7 @@ table bridge lab {
         iifname @silent drop
         oifname @silent drop
         iifname . oifname @apart drop
-        iifname . oifname @held meta l4proto tcp drop
+        iifname . oifname @held meta l4proto { tcp, esp } drop
         jump lossy
     }
     chain input { type filter hook input priority 0; iifname @silent drop; iifname @nogateway drop; }
@@ -228,7 +228,7 @@ class Lab:
 
     @contextlib.contextmanager
     def replication_held(self, *machines):
-        """No TCP passes between these machines and the other nodes, from HOLD seconds before the body until its end. Heartbeats and
+        """No TCP or ESP passes between these machines and the other nodes, from HOLD seconds before the body until its end. Heartbeats and
         clients are not affected. The body injects a power cut or a crash. Otherwise a replica is so rarely behind that even
         asynchronous replication loses nothing."""
         ports = {(self.port(a, net), self.port(b, net)) for a in machines for b in self.nodes if a is not b for net in a.address}

@@ -10,6 +10,7 @@
 #include "daemon/core/config/loader.h"
 #include "daemon/core/control/detach.h"
 #include "daemon/core/core.h"
+#include "daemon/core/group/encryption.h"
 #include "daemon/core/group/health.h"
 #include "daemon/core/group/verification.h"
 #include "daemon/core/monitoring/watch.h"
@@ -278,6 +279,7 @@ struct config *core_apply_config(struct core *core, struct config *fresh, const 
         if (core_checks_open(core) < 0)
                 log_error(
                         "reload: cannot start haven-checker, so no health checks run on this node; check that haven-checker is installed, and reload again");
+        core_encryption_reload(core);
         int error = engine_reload(core->engine, fresh);
         if (error) {
                 /* Some resources already use the new configuration, so the reload cannot be undone. Abort
@@ -474,6 +476,7 @@ static bool apply_key_changes(struct core *core, const struct keyring *keys, FIL
         core_arbiter_disk_set_keys(core, keys);
         core_pill_set_keys(core, keys);
         core_replication_set_keys(core, keys);
+        core_encryption_renew_keys(core);
         core_arbiter_witness_set_keys(core, keys);
         if (keys->count > 1)
                 snprintf(text, sizeof(text), "now encrypting with key %u; key %u is also accepted",

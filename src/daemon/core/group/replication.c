@@ -13,6 +13,7 @@
 #include "config/resource/replicas.h"
 #include "config/resource_type.h"
 #include "daemon/core/group/connections.h"
+#include "daemon/core/group/encryption.h"
 #include "daemon/core/group/health.h"
 #include "daemon/core/group/maintenance.h"
 #include "daemon/core/problems/problems.h"
@@ -133,6 +134,7 @@ void core_replication_on_report(struct core *core, int group)
 
         if (!v || !v->has_report)
                 return;
+        core_encryption_on_report(core, group);
         core_dispatch_event(core,
                             &(struct cluster_event){.type = CLUSTER_EV_REPLICA_STATE,
                                                     .group = (uint8_t)group,

@@ -8,6 +8,7 @@
 #include "base/problem/types.h"
 #include "base/text.h"
 #include "daemon/core/group/connections.h"
+#include "daemon/core/group/encryption.h"
 #include "daemon/core/group/freezing.h"
 #include "daemon/core/group/health.h"
 #include "daemon/core/group/keep.h"
@@ -132,6 +133,7 @@ static void run_problem_checks(struct core *core, const struct problem_sink *to)
         core_connections_raise_problems(core, to);
         core_raise_arbiter_problems(core, to);
         core_raise_link_problems(core, to);
+        core_encryption_raise_problems(core, to);
         engine_report_problems(core->engine, to);
         core_raise_fencing_problems(core, to);
         core_raise_monitoring_problems(core, to);

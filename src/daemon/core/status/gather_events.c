@@ -26,6 +26,7 @@
 #include "daemon/core/config/admin.h"
 #include "daemon/core/control/database.h"
 #include "daemon/core/group/connections.h"
+#include "daemon/core/group/encryption.h"
 #include "daemon/core/problems/inspection.h"
 #include "daemon/core/problems/missing_files.h"
 #include "daemon/core/problems/problems.h"
@@ -56,6 +57,7 @@ enum {
         PIGGYBACK_DESCRIPTION,
         PIGGYBACK_TRACKS_CONNECTIONS,
         PIGGYBACK_MISSING_FILES,
+        PIGGYBACK_ENCRYPTION,
         PIGGYBACK_TYPE_COUNT
 };
 
@@ -358,6 +360,7 @@ static bool write_piggyback(struct core *core, int type, int node, struct writer
         case PIGGYBACK_DESCRIPTION: return core_inspection_write(core, node, w);
         case PIGGYBACK_MISSING_FILES: return core_missing_files_write(node, w);
         case PIGGYBACK_TRACKS_CONNECTIONS: return core_connections_write_post(core, node, w);
+        case PIGGYBACK_ENCRYPTION: return core_encryption_write_post(core, node, w);
         case PIGGYBACK_DATABASE_REQUEST: return core_database_write_request(node, w);
         default: return core_database_write_reply(core, node, w);
         }
@@ -407,6 +410,7 @@ void core_piggyback_read(void *user, int node, const uint8_t *bytes, size_t n)
         case PIGGYBACK_DESCRIPTION: core_inspection_read(core, node, &r); break;
         case PIGGYBACK_MISSING_FILES: core_missing_files_read(core, node, &r); break;
         case PIGGYBACK_TRACKS_CONNECTIONS: core_connections_read_post(node, &r); break;
+        case PIGGYBACK_ENCRYPTION: core_encryption_read_post(core, node, &r); break;
         case PIGGYBACK_ADMIN: core_admin_open_port(core); break;
         default: break; /* Ignore a message type from a newer release of haven. */
         }

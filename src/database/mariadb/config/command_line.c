@@ -2,6 +2,21 @@
 #include "database/mysql_family/config/command_line.h"
 #include "database/mysql_family/family.h"
 
+#include "database/certificate.h"
+
+/* From 11.4 on, the server creates a certificate by itself. */
+static void add_certificate(const struct data_context *d, const struct maria_config *c,
+                            struct maria_cmdline *o)
+{
+        const char *certificate =
+                c->has_tls_options || c->version >= 110400 ? nullptr : data_provide_certificate(d);
+
+        if (certificate == nullptr)
+                return;
+        maria_cmdline_add(o, "--ssl-cert=%s", certificate);
+        maria_cmdline_add(o, "--ssl-key=%s", certificate);
+}
+
 /* The command line overrides the option files, so haven does not have to edit them. The server always starts
  * as a read-only replica. haven-databases(5) lists these options. */
 void maria_cmdline_build(const struct data_context *d, struct maria_cmdline *o, bool keep_tail, bool filtered)
@@ -62,6 +77,7 @@ void maria_cmdline_build(const struct data_context *d, struct maria_cmdline *o, 
         maria_cmdline_add(o, "--rpl-semi-sync-master-wait-point=AFTER_SYNC");
         maria_cmdline_add(o, "--rpl-semi-sync-master-wait-no-slave=1");
         maria_cmdline_add(o, "--rpl-semi-sync-master-timeout=9223372036854775807");
+        add_certificate(d, c, o);
         /* This option comes last because it can be long. haven recognizes a server that it has started by the
          * --relay-log option, and process_has_argument() reads only the beginning of the command line. */
         if (maria_build_bind_address(&d->settings, c, bind))

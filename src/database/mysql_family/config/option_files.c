@@ -64,6 +64,14 @@ static const char *match_option(char *line, const char *key)
         return *end == '=' ? end + 1 : "";
 }
 
+static bool is_tls_option(char *line)
+{
+        const char *ssl = match_option(line, "ssl");
+
+        return (ssl != nullptr && !maria_value_is_on(ssl)) || match_option(line, "skip-ssl") != nullptr ||
+               match_option(line, "disable-ssl") != nullptr || match_option(line, "ssl-cert") != nullptr;
+}
+
 bool maria_value_is_on(const char *value)
 {
         return value[0] == '\0' || strcasecmp(value, "on") == 0 || strcasecmp(value, "true") == 0 ||
@@ -246,6 +254,8 @@ static void parse_option_line(struct option_parser *r, char *line)
                 text_format(c->log_index, sizeof(c->log_index), "%s/%s-bin.index", r->s->data, value);
         } else if ((value = match_option(line, "event-scheduler")) != nullptr)
                 c->event_scheduler = maria_value_is_on(value);
+        else if (is_tls_option(line))
+                c->has_tls_options = true;
         else if ((value = match_option(line, "wsrep-on")) != nullptr)
                 c->galera = maria_value_is_on(value);
         else if ((value = match_option(line, "binlog-storage-engine")) != nullptr)

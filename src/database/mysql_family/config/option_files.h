@@ -22,6 +22,7 @@ struct maria_config {
         bool skip_name_resolve;    /* skip-name-resolve is set. */
         bool has_binlog_expiry;    /* The option files set an expiry time for binary logs. */
         bool event_scheduler;      /* The option files enable the event scheduler. */
+        bool has_tls_options;      /* The option files name a certificate, or turn TLS off. */
         unsigned parallel_threads; /* Number of parallel replication threads. */
         bool galera;
         char log_engine[32]; /* binlog-storage-engine; "" if the binary log uses ordinary files. */

@@ -127,6 +127,7 @@ static void check_server_settings(struct data_context *d)
                 bool has_tls = row[1][0] == '1';
 
                 r->refuses_writes = row[0][0] != '\0';
+                r->lacks_tls = !has_tls;
                 describe_promotion_blocker(d, row[0], has_tls, r->promotion_warning);
                 if (d->settings.tls != DATA_TLS_PREFER && !has_tls)
                         close_unencrypted_sessions(m);
@@ -169,6 +170,7 @@ void maria_readiness_check(struct data_context *d)
                                  r->refuses_writes ? DATA_WARN_REFUSES_WRITES : DATA_WARN_CANNOT_BE_PRIMARY,
                                  r->promotion_warning);
                 data_set_warning(d, DATA_WARN_RESTART_NEEDED, r->restart_warning);
+                d->observed.lacks_tls = r->lacks_tls;
         }
         if (d->observed.role == DATA_ROLE_PRIMARY || now > r->compared_at + MISMATCH_WARNING_EXPIRY_MS)
                 r->mismatch_warning[0] = '\0';

@@ -31,7 +31,8 @@ struct maria_readiness {
         uint64_t compared_at;
         pid_t server_pid;    /* The process that `promotion_warning` and `restart_warning` describe. */
         bool refuses_writes; /* `promotion_warning` names a variable that keeps clients from writing. */
-        pid_t filter_pid;    /* The process that `filter` describes. */
+        bool lacks_tls;
+        pid_t filter_pid;            /* The process that `filter` describes. */
         char filter[DATA_TEXT_SIZE]; /* The server's binary log filter, as an option; "" if there is none. */
         /* Process ID of the background job (d->side_job) that checksums or validates the option files; 0 if
          * there is none. */

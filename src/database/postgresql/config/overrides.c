@@ -3,6 +3,7 @@
 #include "database/postgresql/config/settings.h"
 
 #include "base/text.h"
+#include "database/certificate.h"
 
 #include <limits.h>
 #include <stdlib.h>
@@ -124,6 +125,22 @@ static void override_connection_settings(const struct data_context *d)
         add_override(d, "hba_file", "", PG_DATA_PATH(d, PG_HBA_FILE), OVERRIDE_IF_DIFFERENT, nullptr);
 }
 
+static void override_tls_settings(const struct data_context *d)
+{
+        static const char why[] = "this node cannot encrypt replication with IPsec";
+        const char *certificate = pg_conf_is_on(pg_conf_value(get_user_conf(d), "ssl", "off"))
+                                          ? nullptr
+                                          : data_provide_certificate(d);
+
+        if (certificate == nullptr)
+                return;
+        add_override(d, "ssl", "off", "on", OVERRIDE_IF_DIFFERENT, why);
+        add_override(d, "ssl_cert_file", "server.crt", certificate, OVERRIDE_IF_DIFFERENT, why);
+        add_override(d, "ssl_key_file", "server.key", certificate, OVERRIDE_IF_DIFFERENT, why);
+        add_override(d, "ssl_ca_file", "", "", OVERRIDE_IF_DIFFERENT, why);
+        add_override(d, "ssl_crl_file", "", "", OVERRIDE_IF_DIFFERENT, why);
+}
+
 static uint32_t count_nodes(const struct data_context *d)
 {
         uint32_t n = 0;
@@ -242,6 +259,7 @@ const struct pg_overrides *pg_overrides_compute(const struct data_context *d,
 {
         overrides.count = 0;
         override_connection_settings(d);
+        override_tls_settings(d);
         override_recovery_settings(d);
         override_wal_retention(d);
         override_max_settings(d, control);

@@ -11,7 +11,7 @@
 
 #define PG_MAIN_CONF_FILE        "haven_postgresql.conf"
 #define PG_REPLICATION_CONF_FILE "haven_replication.conf"
-#define PG_OVERRIDES_MAX         32
+#define PG_OVERRIDES_MAX         40
 #define PG_LIMIT_COUNT           5
 
 struct pg_override {

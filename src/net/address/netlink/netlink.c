@@ -24,9 +24,14 @@
 
 int netlink_open(struct netlink *n)
 {
+        return netlink_open_protocol(n, NETLINK_ROUTE);
+}
+
+int netlink_open_protocol(struct netlink *n, int protocol)
+{
         int on = 1;
 
-        *n = (struct netlink){.socket = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC)};
+        *n = (struct netlink){.socket = mnl_socket_open2(protocol, SOCK_CLOEXEC)};
         if (!n->socket)
                 return -errno;
         if (mnl_socket_bind(n->socket, 0, MNL_SOCKET_AUTOPID) == -1) {

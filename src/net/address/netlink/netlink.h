@@ -36,6 +36,8 @@ struct netlink_address {
 };
 
 int netlink_open(struct netlink *n);
+/* For another protocol than NETLINK_ROUTE, which allows only netlink_begin_request() and netlink_transact(). */
+[[nodiscard]] int netlink_open_protocol(struct netlink *n, int protocol);
 void netlink_close(struct netlink *n);
 
 /* These functions send requests for which this module has no wrapper. netlink_begin_request() starts a

@@ -15,8 +15,9 @@
         ((struct supervised_backoff){.first = span_ms(100), .max = span_s(10), .reset_after = span_s(30)})
 /* How long haven-data may take to exit after its socket has been closed, before it is killed. haven-data
  * might be waiting for a disk. */
-#define EXIT_TIMEOUT           span_s(5)
-#define MESSAGES_PER_ITERATION 16 /* The maximum number of messages read in one loop iteration. */
+#define EXIT_TIMEOUT             span_s(5)
+#define ENCRYPTION_POLL_INTERVAL span_ms(5)
+#define MESSAGES_PER_ITERATION   16 /* The maximum number of messages read in one loop iteration. */
 
 struct data_helper {
         struct resource_context *context;
@@ -241,8 +242,16 @@ static void start_helper(void *user)
 {
         static char text[DATA_MESSAGE_SIZE_MAX];
         struct data_helper *helper = user;
-        int error = spawn_and_connect_helper(helper);
+        const struct engine_setup *setup = &helper->context->setup;
+        enum engine_encryption encryption =
+                setup->get_encryption ? setup->get_encryption(setup->user) : ENGINE_ENCRYPTION_READY;
 
+        if (encryption == ENGINE_ENCRYPTION_PENDING) {
+                loop_timer_set(helper->timer, ENCRYPTION_POLL_INTERVAL);
+                return;
+        }
+        helper->settings.needs_tls = encryption == ENGINE_ENCRYPTION_NEEDS_TLS;
+        int error = spawn_and_connect_helper(helper);
         if (error) {
                 log_error("%s %s: cannot start the helper process that manages it (haven-data): %s",
                           helper->engine, helper->settings.resource, strerror(-error));

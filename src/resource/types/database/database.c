@@ -16,6 +16,7 @@
 #include "cluster/cluster.h"
 #include "config/node_overrides.h"
 #include "config/resource/replicas.h"
+#include "config/resource_type.h"
 #include "database/settings.h"
 #include "database/unit/protocol.h"
 #include "resource/engine/resource_ops.h"
@@ -110,9 +111,7 @@ static void update_node_names(struct database_resource *db, const struct config_
         db->named_nodes = nodes_named_in_helper_settings(db, g);
         for (size_t i = 0; i < config->node_count; i++) {
                 const struct config_node *n = &config->node[i];
-                int link = config_as_drbd(&db->r.config)->link;
-                const struct ip *ip = link > 1 && (size_t)link <= n->address_count ? &n->address[link - 1]
-                                                                                   : config_node_ip(n);
+                const struct ip *ip = config_replication_ip(&db->r.config, n);
                 if (!(db->named_nodes >> i & 1))
                         memset(&db->node[i], 0, sizeof(db->node[i]));
                 if (!(db->named_nodes >> i & 1) || !n->name[0])

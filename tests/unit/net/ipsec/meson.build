@@ -1,0 +1,1 @@
+test('ipsec-peering', executable('test-ipsec-peering', 'peering_test.c', dependencies: [ipsec, cmocka]))
