@@ -38,9 +38,9 @@ def block(lab, match="meta l4proto esp"):
     lab.nft("add rule bridge lab lossy %s drop\n" % match)
 
 
-def problems(c):
+def problems(c, word="encrypt"):
     report = json.loads(c.haven("health", "--json", check=False, timeout=60).stdout)
-    return {(problem["code"], problem["node"]) for problem in report["problems"] if "encrypt" in problem["code"]}
+    return {(problem["code"], problem["node"]) for problem in report["problems"] if word in problem["code"]}
 
 
 def wait_problems(c, *expected):
@@ -79,11 +79,15 @@ def upgrade(c, name):
 
 @pytest.fixture(scope="module")
 def volume(request):
+    """The group must start although a firewall blocks IPsec at first."""
     with Lab(keep=request.config.getoption("--keep"), memory=True) as lab:
         pair = VolumePair(lab, [volume_group(lab)], memory=256,
                           prepare=lambda guest: write_marker(guest) if (guest.name, guest.boots) == ("alpha", 1) else None)
         pair.capture = Capture(lab, MARKER)
+        block(lab)
         pair.start(timeout=180)
+        wait_problems(pair, ("encryption-blocked", "alpha"), ("encryption-blocked", "beta"))
+        lab.heal()
         pair.wait_synchronous()
         pair.rows = Rows(lab.add_client(), lab.floating(), pause=0.1)
         yield pair
@@ -195,6 +199,16 @@ def test_databases(lab, engine):
     assert capture.take() == set()
     assert capture.esp_bytes > 10 << 20 and capture.tcp_bytes < 1 << 20
     assert problems(pair) == set()
+
+
+def test_a_firewall_that_blocks_the_database_on_the_standby_is_still_noticed(lab):
+    if missing("postgresql"):
+        pytest.skip(missing("postgresql"))
+    pair = DatabasePair(lab, "postgresql")
+    pair.start(timeout=600)
+    standby = pair.wait_synchronous()[1]
+    pair.machine(standby).run("iptables-legacy -A INPUT ! -i lo -p tcp --dport 5432 -j DROP")
+    pair.wait(lambda: problems(pair, "port-filtered") == {("port-filtered", standby)}, "the firewall is reported")
 
 
 def change_over(c, write):

@@ -313,6 +313,9 @@ static bool want_policies_of_peer(struct update *u, const struct ipsec_peer *pee
                                                             probe_port}) &&
                        want_policy(u, (struct ipsec_policy){peer->path[i], IPPROTO_UDP, false, false,
                                                             probe_port});
+        /* The packets of a raw socket count as having port 0. haven-inspect tests the peer's firewall with them. */
+        for (size_t i = 0; good && peer->peering.own.sends && i < peer->path_count; i++)
+                good = want_policy(u, (struct ipsec_policy){peer->path[i], IPPROTO_TCP, false, false, 0});
         for (size_t i = 0; peer->peering.own.sends && i < peer->service_count; i++) {
                 uint16_t port = peer->service[i].port;
 
