@@ -241,7 +241,15 @@ class Machine:
         return dict(sorted(found.items(), key=lambda process: born[process[0]]))
 
     def pids(self, program, argument=None):
-        """Pids of the running processes whose executable is called `program`, the oldest first."""
+        """Pids of the running processes whose executable is called `program`, the oldest first. The probes that haven-data forks
+        are left out."""
+        def is_probe(pid):
+            try:
+                with open("/proc/%d/comm" % pid, "rb") as f:
+                    return f.read() == b"haven-probe\n"
+            except OSError:
+                return False
+
         def has_argument(pid):
             try:
                 with open("/proc/%d/cmdline" % pid, "rb") as f:
@@ -249,7 +257,8 @@ class Machine:
             except OSError:
                 return False
 
-        return [pid for pid, (_, name, _) in self.processes().items() if name == program and (not argument or has_argument(pid))]
+        return [pid for pid, (_, name, _) in self.processes().items()
+                if name == program and not is_probe(pid) and (not argument or has_argument(pid))]
 
     def kill(self, pids, number=signal.SIGKILL):
         """Sends the signal to all of them at once; with SIGKILL, returns when they are gone: they stand still before
