@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "daemon/core/config/admin.h"
 #include "daemon/core/group/connections.h"
+#include "daemon/core/group/encryption.h"
 #include "daemon/core/problems/inspection.h"
 #include "daemon/core/problems/missing_files.h"
 #include "daemon/core/problems/problems.h"
@@ -55,6 +56,13 @@ bool core_connections_write_post(struct core *of, int node, struct writer *w)
         return false;
 }
 void core_connections_read_post(int node, struct reader *r)
+{
+}
+bool core_encryption_write_post(struct core *of, int node, struct writer *w)
+{
+        return false;
+}
+void core_encryption_read_post(struct core *of, int node, struct reader *r)
 {
 }
 bool core_missing_files_write(int node, struct writer *w)
