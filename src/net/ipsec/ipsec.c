@@ -12,8 +12,6 @@
 
 #define PROBE_MAX_AGE span_s(5)
 
-#define FOR_EACH_PEER(peer, s) for (auto peer = (s)->peer; peer < (s)->peer + IPSEC_PEERS_MAX; peer++)
-
 /* The state of one call of ipsec_update(). */
 struct update {
         struct ipsec *s;
@@ -123,9 +121,12 @@ static void update_source(struct ipsec_peer *peer)
 
         while (service < end && !service->is_unbound)
                 service++;
-        struct ip source = service < end ? ipsec_probe_source(&service->path.remote) : (struct ip){};
-        peer->peering.own.source =
-                service < end && ip_equal(&source, &service->path.local) ? (struct ip){} : source;
+        peer->peering.own.source = (struct ip){};
+        if (service == end)
+                return;
+        struct ip source = ipsec_probe_source(&service->path.remote);
+        if (!ip_equal(&source, &service->path.local))
+                peer->peering.own.source = source;
 }
 
 static void update_paths(struct ipsec_peer *peer)
@@ -151,14 +152,15 @@ static void update_paths(struct ipsec_peer *peer)
  * after a restart of haven-core. */
 static bool may_be_needed(const struct ipsec *s, const struct ipsec_path *path)
 {
-        FOR_EACH_PEER(peer, s)
-        for (size_t i = 0; uses_ipsec(peer) && i < peer->service_count; i++) {
-                const struct ipsec_service *service = &peer->service[i];
+        for (const struct ipsec_peer *peer = s->peer; peer < s->peer + IPSEC_PEERS_MAX; peer++)
+                for (size_t i = 0; uses_ipsec(peer) && i < peer->service_count; i++) {
+                        const struct ipsec_service *service = &peer->service[i];
 
-                if ((service->port == 0 && find_path(peer, path) >= 0) ||
-                    (service->is_unbound && !peer->has_post && ip_equal(&path->local, &service->path.local)))
-                        return true;
-        }
+                        if ((service->port == 0 && find_path(peer, path) >= 0) ||
+                            (service->is_unbound && !peer->has_post &&
+                             ip_equal(&path->local, &service->path.local)))
+                                return true;
+                }
         return false;
 }
 
@@ -166,9 +168,9 @@ static void on_probe(const struct ipsec_path *path, void *user)
 {
         const struct update *u = user;
 
-        FOR_EACH_PEER(peer, u->s)
-        if (find_path(peer, path) >= 0)
-                peer->received_at[find_path(peer, path)] = u->now;
+        for (struct ipsec_peer *peer = u->s->peer; peer < u->s->peer + IPSEC_PEERS_MAX; peer++)
+                if (find_path(peer, path) >= 0)
+                        peer->received_at[find_path(peer, path)] = u->now;
 }
 
 static bool receives_on_all_paths(const struct ipsec_peer *peer, instant now)
@@ -246,8 +248,7 @@ static bool is_association_needed(const struct ipsec *s, const struct ipsec_asso
 {
         const struct ipsec_path outbound = {a->from, a->to}, inbound = {a->to, a->from};
 
-        FOR_EACH_PEER(peer, s)
-        {
+        for (const struct ipsec_peer *peer = s->peer; peer < s->peer + IPSEC_PEERS_MAX; peer++) {
                 bool is_inbound = find_path(peer, &inbound) >= 0;
                 uint64_t session = peer->peering.session;
 
@@ -334,8 +335,8 @@ static void update_policies(struct update *u)
         size_t count = 0;
         bool good = note_result(s, ipsec_kernel_list_policies(&s->kernel, &present, &count));
 
-        FOR_EACH_PEER(peer, s)
-        good = good && (!uses_ipsec(peer) || want_policies_of_peer(u, peer));
+        for (struct ipsec_peer *peer = s->peer; peer < s->peer + IPSEC_PEERS_MAX; peer++)
+                good = good && (!uses_ipsec(peer) || want_policies_of_peer(u, peer));
         if (!good)
                 return;
         if (count > 0)
@@ -361,15 +362,15 @@ static void update_kernel(struct update *u)
         if (!note_result(s,
                          ipsec_kernel_list_associations(&s->kernel, &u->association, &u->association_count)))
                 return;
-        FOR_EACH_PEER(peer, s)
-        if (uses_ipsec(peer))
-                update_session(u, peer);
+        for (struct ipsec_peer *peer = s->peer; peer < s->peer + IPSEC_PEERS_MAX; peer++)
+                if (uses_ipsec(peer))
+                        update_session(u, peer);
         for (size_t i = 0; i < u->association_count; i++)
                 if (!is_association_needed(s, &u->association[i]))
                         note_result(s, ipsec_kernel_remove_association(&s->kernel, &u->association[i]));
-        FOR_EACH_PEER(peer, s)
-        for (size_t i = 0; peer->has_post && i < peer->path_count; i++)
-                note_result(s, ipsec_probe_send(&s->prober, &peer->path[i]));
+        for (struct ipsec_peer *peer = s->peer; peer < s->peer + IPSEC_PEERS_MAX; peer++)
+                for (size_t i = 0; peer->has_post && i < peer->path_count; i++)
+                        note_result(s, ipsec_probe_send(&s->prober, &peer->path[i]));
 }
 
 void ipsec_update(struct ipsec *s, instant now)
@@ -379,8 +380,7 @@ void ipsec_update(struct ipsec *s, instant now)
 
         s->error = 0;
         ipsec_probe_receive(&s->prober, on_probe, &u);
-        FOR_EACH_PEER(peer, s)
-        {
+        for (struct ipsec_peer *peer = s->peer; peer < s->peer + IPSEC_PEERS_MAX; peer++) {
                 struct ipsec_peering *p = &peer->peering;
 
                 if (s->renews_keys)

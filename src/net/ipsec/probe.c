@@ -9,23 +9,19 @@
 constexpr int PACKETS_PER_READ_MAX = 256;
 constexpr uint16_t DISCARD_PORT = 9;
 
-/* `local` and `remote` may be NULL. Returns the socket or a negative errno. */
+/* Returns a socket that is connected unless `remote` is NULL, or a negative errno. */
 static int open_socket(const struct ip *local, uint16_t local_port, const struct ip *remote,
                        uint16_t remote_port)
 {
         struct sockaddr_storage address;
-        int fd = socket((local ? local : remote)->family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+        auto_close int fd = socket(local->family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
-        if (fd == -1)
+        if (fd == -1 ||
+            bind(fd, (struct sockaddr *)&address, ip_to_sockaddr(local, local_port, &address)) == -1 ||
+            (remote &&
+             connect(fd, (struct sockaddr *)&address, ip_to_sockaddr(remote, remote_port, &address)) == -1))
                 return -errno;
-        if ((!local ||
-             bind(fd, (struct sockaddr *)&address, ip_to_sockaddr(local, local_port, &address)) == 0) &&
-            (!remote ||
-             connect(fd, (struct sockaddr *)&address, ip_to_sockaddr(remote, remote_port, &address)) == 0))
-                return fd;
-        int error = -errno;
-        close(fd);
-        return error;
+        return take_fd(&fd);
 }
 
 static int find_or_open_socket(struct ipsec_prober *p, const struct ip *local)
@@ -97,7 +93,7 @@ struct ip ipsec_probe_source(const struct ip *remote)
 {
         struct sockaddr_storage address;
         struct ip source = {};
-        int fd = open_socket(nullptr, 0, remote, DISCARD_PORT);
+        int fd = open_socket(&(struct ip){.family = remote->family}, 0, remote, DISCARD_PORT);
 
         if (fd < 0)
                 return source;
