@@ -133,9 +133,9 @@ def test_an_upgrade_copies_nothing_and_a_snapshot_from_before_it_gets_a_complete
     reverted.program = EARLIER
     c.power_on(c.active)
     wait_problem(c, "release-too-old", c.active)
-    reverted.stop()
+    c.power_cut(c.active)  # A havend of that release waits for a handover that it cannot learn of.
     reverted.program = havend_program()
-    reverted.start()
+    c.power_on(c.active)
     c.wait(lambda: "was reverted to a snapshot" in reverted.log(), "the revert is recognized", 120)
     check_failover(c, checksum)
 
