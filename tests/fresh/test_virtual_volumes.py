@@ -1,5 +1,5 @@
 """docs/data.md on complete virtual machines, followed by heavy writing under memory pressure. HAVEN_WRITE_ROUNDS sets the number of
-rounds, each of which writes four times the memory."""
+rounds, each of which writes four times the memory. The emulated processor encrypts only about 1 MB/s, so most rounds are in clear text."""
 import os
 import platform
 
@@ -19,22 +19,25 @@ LARGEST_ESP_COUNT = r"ip -s xfrm state | grep -oP '^\s+\K\d+(?=\(bytes\), )' | s
 
 @pytest.mark.timing
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="the virtual machines need an x86-64 host")
-def test_heavy_writing_causes_no_hang_and_no_failover(debian):
+@pytest.mark.parametrize("is_encrypted, rounds", [(True, "1"), (False, "10")], ids=["encrypted", "clear"])
+def test_heavy_writing_causes_no_hang_and_no_failover(debian, is_encrypted, rounds):
     def epoch():
         return [(group["node"], group["epoch"], group["state"]) for group in site.ask("status")["groups"]]
 
     site = VolumeSite(debian, VirtualMachine.with_memory(MEMORY))
     with site.guarded():
+        if not is_encrypted:
+            site.cluster = site.cluster.replace("cluster shop { }", "cluster shop { encryption = no }")
         site.start()
         site.add_redis()
         site.wait_healthy()
         active, standby = site.wait_redundant("cache")
         before = epoch()
         site.on_both(HOLD_MEMORY)
-        for _ in range(int(os.environ.get("HAVEN_WRITE_ROUNDS", "10"))):
+        for _ in range(int(os.environ.get("HAVEN_WRITE_ROUNDS", rounds))):
             print(active.sh(WRITE, timeout=1800).stderr.splitlines()[-1], flush=True)
             assert epoch() == before
-        assert int(active.sh(LARGEST_ESP_COUNT).stdout) > 2 * MEMORY << 20
+        assert not is_encrypted or int(active.sh(LARGEST_ESP_COUNT).stdout) > 2 * MEMORY << 20
         site.on_both("systemctl stop hold; ! journalctl -q -k | grep -E 'blocked for more than|Out of memory'")
         site.wait_redundant("cache")
         active.cut_power()

@@ -41,7 +41,7 @@ class VolumeSite:
     """start() leaves havend running without groups."""
 
     def __init__(self, debian, kind):
-        self.debian, self.rows = debian, None
+        self.debian, self.rows, self.cluster = debian, None, CLUSTER
         self.witness = debian.add("witness", 9, kind.packages, AVAILABLE, haven=["haven-witness"])
         self.pool = concurrent.futures.ThreadPoolExecutor(2)  # A machine dies with the thread that started it.
         self.nodes = self.web1, self.web2 = list(self.pool.map(
@@ -53,7 +53,7 @@ class VolumeSite:
             machine.sh("umask 077; cat >/etc/haven/key", input=text)
         self.witness.write("/etc/haven/witness.conf", "cluster shop { key = /etc/haven/key }\n")
         self.witness.sh("systemctl enable --now haven-witness")
-        self.on_both("cat >%s; haven init; systemctl enable --now havend" % CONFIG, input=CLUSTER)
+        self.on_both("cat >%s; haven init; systemctl enable --now havend" % CONFIG, input=self.cluster)
         self.web1.sh("haven wait node web2 online --timeout 2m")
 
     def on_both(self, text, **options):
@@ -63,7 +63,7 @@ class VolumeSite:
         return self.web2 if node is self.web1 else self.web1
 
     def apply(self, *groups, check=True):
-        self.web1.write(CONFIG, CLUSTER + "".join(groups))
+        self.web1.write(CONFIG, self.cluster + "".join(groups))
         return self.web1.sh("haven apply", timeout=1800, check=check)
 
     def add_redis(self):
