@@ -231,8 +231,9 @@ class MariaDB(Subject):
 
     def commit_rate(self, machine, clients):
         self.sql(self.owner(), "create database if not exists haven_rows; create table if not exists haven_rows.speed (n int)")
-        done = machine.run("mariadb-slap", "--no-defaults", "-h", self.address, "-u", self.user, "--create-schema=haven_rows",
-                           "--query=insert into speed values (1)", "--concurrency=%d" % clients,
+        # The client would use TLS with only those subjects that offer it.
+        done = machine.run("mariadb-slap", "--no-defaults", "--skip-ssl", "-h", self.address, "-u", self.user,
+                           "--create-schema=haven_rows", "--query=insert into speed values (1)", "--concurrency=%d" % clients,
                            "--number-of-queries=%d" % SLAP_COMMITS[clients], timeout=120)
         return SLAP_COMMITS[clients] / float(re.search(r"Average number of seconds to run all queries: ([0-9.]+)", done.stdout).group(1))
 
