@@ -18,7 +18,7 @@ helpers += {'haven-data': {
 }}
 if pq.found()
   plugins += {'haven-data-postgresql': {
-    'sources': files('certificate.c', 'postgresql/adopt.c', 'postgresql/installation.c', 'postgresql/operations.c', 'postgresql/postgresql.c',
+    'sources': files('tls/certificate.c', 'postgresql/adopt.c', 'postgresql/installation.c', 'postgresql/operations.c', 'postgresql/postgresql.c',
                      'postgresql/connection.c',
                      'postgresql/server.c', 'postgresql/sessions.c', 'postgresql/sql.c', 'postgresql/warnings.c', 'postgresql/environment.c',
                      'postgresql/config/check.c', 'postgresql/config/compare.c', 'postgresql/config/durability.c',
@@ -61,7 +61,7 @@ if mariadb.found()
                      dependencies: maria_dependencies)
   maria = declare_dependency(link_with: maria_lib, dependencies: maria_dependencies)
   plugins += {'haven-data-mariadb': {
-    'sources': files('certificate.c', 'mariadb/accounts.c', 'mariadb/clone/clone.c', 'mariadb/config/command_line.c', 'mariadb/mariadb.c',
+    'sources': files('tls/certificate.c', 'mariadb/accounts.c', 'mariadb/clone/clone.c', 'mariadb/config/command_line.c', 'mariadb/mariadb.c',
                      'mariadb/post_start.c', 'mariadb/queries.c', 'mariadb/recovery.c', 'mariadb/replication/acknowledge.c',
                      'mariadb/replication/fetch.c', 'mariadb/replication/history.c', 'mariadb/replication/local_gtids.c',
                      'mariadb/replication/peer_queries.c', 'mariadb/replication/primary.c',

@@ -113,7 +113,7 @@ struct data_settings {
         uint32_t start_timeout, stop_timeout; /* In seconds; 0 selects the engine's default. */
         struct data_node node[DATA_NODES_MAX];
         enum data_tls_mode tls;
-        bool needs_tls; /* IPsec is impossible, so a server without a certificate gets one (certificate.h). */
+        bool needs_tls; /* IPsec is impossible, so a server without a certificate gets one (tls/certificate.h). */
         char ca[DATA_PATH_SIZE];
         /* Virtual IPs of the group and of the groups that read from this database. */
         struct data_addresses virtual_ips;

@@ -15,12 +15,10 @@ until [ -e /run/held ]; do sleep 1; done"""
 # The file is larger than the memory, and fits into the volume.
 WRITE = "for i in 1 2; do dd if=/dev/zero of=/var/lib/redis/bulk bs=1M count=%d conv=notrunc; done; sync" % (2 * MEMORY)
 LARGEST_ESP_COUNT = r"ip -s xfrm state | grep -oP '^\s+\K\d+(?=\(bytes\), )' | sort -n | tail -n 1"
+pytestmark = [pytest.mark.timing, pytest.mark.skipif(platform.machine() != "x86_64", reason="the virtual machines need an x86-64 host")]
 
 
-@pytest.mark.timing
-@pytest.mark.skipif(platform.machine() != "x86_64", reason="the virtual machines need an x86-64 host")
-@pytest.mark.parametrize("is_encrypted, rounds", [(True, "1"), (False, "10")], ids=["encrypted", "clear"])
-def test_heavy_writing_causes_no_hang_and_no_failover(debian, is_encrypted, rounds):
+def write_heavily(debian, is_encrypted, rounds):
     def epoch():
         return [(group["node"], group["epoch"], group["state"]) for group in site.ask("status")["groups"]]
 
@@ -43,3 +41,11 @@ def test_heavy_writing_causes_no_hang_and_no_failover(debian, is_encrypted, roun
         active.cut_power()
         site.check_rows()
         standby.sh("cmp -n %dM /dev/zero /var/lib/redis/bulk" % (2 * MEMORY), timeout=1800)
+
+
+def test_heavy_writing_causes_no_hang_and_no_failover(debian):
+    write_heavily(debian, False, "10")
+
+
+def test_encrypted_writing_causes_no_hang_and_no_failover(debian):
+    write_heavily(debian, True, "1")

@@ -2,7 +2,7 @@
 #include "database/mysql_family/config/command_line.h"
 #include "database/mysql_family/family.h"
 
-#include "database/certificate.h"
+#include "database/tls/certificate.h"
 
 /* From 11.4 on, the server creates a certificate by itself. */
 static void add_certificate(const struct data_context *d, const struct maria_config *c,

@@ -3,7 +3,7 @@
 #include "database/postgresql/config/settings.h"
 
 #include "base/text.h"
-#include "database/certificate.h"
+#include "database/tls/certificate.h"
 
 #include <limits.h>
 #include <stdlib.h>

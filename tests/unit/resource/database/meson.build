@@ -17,7 +17,7 @@ if pq.found()
                                            '../../../../src/database/postgresql/storage/preserve_data.c', '../../../../src/database/postgresql/storage/layout.c',
                                            '../../../../src/database/postgresql/config/overrides.c', '../../../../src/database/postgresql/config/settings.c',
                                            '../../../../src/database/postgresql/replication/user_slots.c', '../../../../src/database/postgresql/storage/wal.c',
-                                           '../../../../src/database/postgresql/warnings.c', '../../../../src/database/certificate.c',
+                                           '../../../../src/database/postgresql/warnings.c', '../../../../src/database/tls/certificate.c',
                                            dependencies: [data_ipc, cmocka, libcrypto, pq.as_system()]))
 endif
 if mariadb.found()

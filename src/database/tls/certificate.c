@@ -1,5 +1,5 @@
 /* Implements certificate.h with OpenSSL. */
-#include "database/certificate.h"
+#include "database/tls/certificate.h"
 
 #include "base/file.h"
 
